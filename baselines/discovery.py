@@ -106,7 +106,7 @@ _OWN: dict[str, tuple[Any, Method]] = {}
 
 
 def _own(name: str) -> Method:
-    from aldsgd.support.users_modules import imported  # which built-in methods do not need
+    from aldsgd.tracking.users_modules import imported  # which built-in methods do not need
 
     found = imported(name)
     if name not in _OWN or _OWN[name][0] is not found:  # which a module that is loaded again defines anew

@@ -35,7 +35,7 @@ from experiments.running.configuration import Planned
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
-from experiments.running.present import present
+from experiments.running.versions.present import present
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study

@@ -35,7 +35,7 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
-from experiments.running.present import present
+from experiments.running.versions.present import present
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
 from experiments.study.lookup import as_stored, load_rows, loading_once

@@ -12,7 +12,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from aldsgd.support import certified
+from aldsgd.tracking import certified
 
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)

@@ -18,9 +18,10 @@ from experiments.study.listed_study import ListedStudy
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 #: The layers, lowest first. A module belongs to the longest name that it begins with, and may import only from its own
-#: layer and from those above it in this list. Three single files stay in lower folders, where the docs name them.
+#: layer and from those above it in this list. Four single files stay in lower folders.
 LAYERS = [
     ["aldsgd.support"],
+    ["aldsgd.tracking", "aldsgd.support.pool"],
     ["aldsgd.records"],
     ["aldsgd.files"],
     ["aldsgd.data"],

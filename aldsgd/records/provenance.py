@@ -9,7 +9,7 @@ from importlib import metadata
 from pathlib import Path
 
 import aldsgd
-from aldsgd.support import source
+from aldsgd.tracking import source
 
 PACKAGES = ("torch", "torchvision", "numpy", "scipy", "pandas", "networkx", "cvxpy", "scikit-learn")
 

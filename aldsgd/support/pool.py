@@ -10,7 +10,7 @@ from multiprocessing.connection import wait
 from pathlib import Path
 from typing import Any
 
-from aldsgd.support import source
+from aldsgd.tracking import source
 
 #: Seconds between two looks at whether the pool has to stop.
 POLL_SECONDS = 0.1

@@ -14,8 +14,8 @@ from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Exchange, Given, Gossip, Step
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.mixing import EPOCHS, PERIODIC_EPOCH, STEPS_PER_EPOCH, GossipStep
+from aldsgd.tracking.users_modules import of_the_user
 
 
 @dataclass(frozen=True)

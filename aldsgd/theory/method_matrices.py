@@ -12,11 +12,11 @@ from aldsgd.method.checks import check_step, checked
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.method.step import Exchange, Step
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.running_step import declared_obstacle
 from aldsgd.theory.sequence import sample_steps
+from aldsgd.tracking.users_modules import of_the_user
 from aldsgd.training.settings import Settings
 
 

@@ -14,8 +14,8 @@ import torch
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import check_step
 from aldsgd.method.step import Step
-from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.gossip import BareStepper
+from aldsgd.tracking.users_modules import of_the_user
 from aldsgd.training.settings import Settings
 
 

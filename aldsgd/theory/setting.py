@@ -17,7 +17,6 @@ from aldsgd.graphs.schedules import Schedule
 from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
 from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.checks import checked
-from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError, amount, brief, checked_choice, checked_counts, plain
 from aldsgd.theory.graph_input import (
     graph_of_weights,
@@ -43,6 +42,7 @@ from aldsgd.theory.sequence import (
 from aldsgd.theory.sequence import MOST_WORKERS as MOST_WORKERS
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.written_weights import clean_weights
+from aldsgd.tracking.certified import edits
 
 if TYPE_CHECKING:
     from aldsgd.theory.led_matrices import LedMatrices

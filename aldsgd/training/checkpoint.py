@@ -36,8 +36,8 @@ from torch import Tensor
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError, checked_format, difference, one_line, writing
-from aldsgd.support.opened_files import INPUTS_FILE
 from aldsgd.support.paths import user_path
+from aldsgd.tracking.opened_files import INPUTS_FILE
 
 FORMAT = 5
 #: The first format that describes a run as ``aldsgd.training.identity`` does.

@@ -17,11 +17,11 @@ from torch import Tensor, nn
 
 from aldsgd.data.tasks import Loss, task_of
 from aldsgd.method.algorithm import Algorithm, nested
-from aldsgd.support import source
 from aldsgd.support.as_python import digest, plain
-from aldsgd.support.certified import edits
-from aldsgd.support.syntax import syntax_hash
-from aldsgd.support.used_variables import used_by
+from aldsgd.tracking import source
+from aldsgd.tracking.certified import edits
+from aldsgd.tracking.syntax import syntax_hash
+from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.identity import ADDRESS
 from aldsgd.workers.virtual_workers import drawing

@@ -26,8 +26,8 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import check_step
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support import module_state
 from aldsgd.support.as_python import digest, ours, plain
+from aldsgd.tracking import module_state
 from aldsgd.training.settings import Settings
 from aldsgd.workers.flat_models import lent, trainable
 from aldsgd.workers.optimizer import LocalRule

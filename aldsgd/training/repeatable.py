@@ -13,9 +13,9 @@ import torch
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import GIVEN
 from aldsgd.method.step import Step
-from aldsgd.support import module_state
 from aldsgd.support.as_python import ours, plain
-from aldsgd.support.used_variables import used_by
+from aldsgd.tracking import module_state
+from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.identity import FIRST, rehearse
 from aldsgd.training.settings import Settings
 

@@ -21,8 +21,8 @@ from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support import module_state
 from aldsgd.support.errors import ConfigError, whole
+from aldsgd.tracking import module_state
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.repeatable import ModuleVariables

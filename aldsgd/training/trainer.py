@@ -25,7 +25,7 @@ from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
-from aldsgd.support.source_digests import project_digest, source_digests
+from aldsgd.tracking.source_digests import project_digest, source_digests
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Abandoned, Checkpointer
 from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, fastest_gpu_engine, switch_engine

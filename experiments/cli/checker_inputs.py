@@ -12,10 +12,10 @@ import numpy as np
 
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.theory.probe import probe
 from aldsgd.theory.sequence import split_array_name
 from aldsgd.theory.setting import Setting
+from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.signals import signals_as_exceptions
 
 #: Each constant of the bound, as its field of ``Setting``, its symbol and its field of ``Constants``.

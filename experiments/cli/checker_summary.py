@@ -4,12 +4,12 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from aldsgd.support.certified import edits
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import BASES, Setting
+from aldsgd.tracking.certified import edits
 
 
 def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:

@@ -7,18 +7,18 @@ from pathlib import Path
 from typing import Any
 
 from aldsgd.records.runs import Run
-from aldsgd.support.certified import edits
 from aldsgd.support.errors import amount
+from aldsgd.tracking.certified import edits
 from experiments.report.conditions import rounding_note
 from experiments.report.paper.effect import paired_runs, pairs_by_seed
 from experiments.running.arithmetic import Arithmetic, differences
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
-from experiments.running.edits import file_of
 from experiments.running.estimate import tabulated_workload
 from experiments.running.options import Execution, launched, may_start_processes
 from experiments.running.placement import Job
-from experiments.running.unedited import unedited_sources
+from experiments.running.versions.edits import file_of
+from experiments.running.versions.unedited import unedited_sources
 from experiments.running.wrapping import wrapped
 from experiments.study.lookup import forget
 from experiments.study.results import Results

@@ -12,10 +12,10 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
+from aldsgd.tracking.certified import edits
 from experiments.cli.changes import Changes, read_changes
 from experiments.cli.run_lists import (
     RunList,
@@ -191,7 +191,7 @@ def _adapt(
     if not (extend or edits() or any(named_code(vars(config)) or config.paths_as_names() for config in configs)):
         return configs
     from experiments.running.extending import extended
-    from experiments.running.present import present
+    from experiments.running.versions.present import present
 
     configs, only_shows = [extended(config, extend or None) for config in configs], options.show or options.list
     return present(configs, folder, execution(options, folder), only_shows=only_shows, with_edits=with_edits)

@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from aldsgd.support import module_state
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking import module_state
 from experiments.cli.sweep_options import at_default, at_each_point, take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.run_options import configuration

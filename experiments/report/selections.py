@@ -30,7 +30,7 @@ from aldsgd.support.statistics import by_seed
 from baselines.discovery import label_of
 from experiments.report.runs import REFERENCE
 from experiments.running.configuration import DEFAULTS
-from experiments.running.present import is_of_code_on_disk
+from experiments.running.versions.present import is_of_code_on_disk
 from experiments.study.fields import Record, agree, own_fields
 from experiments.study.results import ListedTrial, Row
 

@@ -40,8 +40,8 @@ class RunConfig(TrainingOptions):
     """Everything that fixes the numbers of one run; clocks, threads and hosting are not among it.
 
     options: of the method and of the core that it wraps, by name; those left out have their defaults.
-    edits: of the built-in code, as from ``aldsgd.support.certified``. Without any, this is a run of the unedited code,
-    whatever the checkout holds; ``experiments.running.present`` gives the run of the code as it is now.
+    edits: of the built-in code, as from ``aldsgd.tracking.certified``. Without any, this is a run of the unedited code,
+    whatever the checkout holds; ``experiments.running.versions.present`` gives the run of the code as it is now.
     full_paths: whether the record holds absolute paths, as it did up to version 0.8, instead of the files' names.
     """
 
@@ -253,7 +253,7 @@ class RunConfig(TrainingOptions):
         return [edit.partition(":")[0] for edit in self._relevant_edits()] if self.edits else []
 
     def _relevant_edits(self) -> tuple[str, ...]:
-        from experiments.running.edits import relevant_edits
+        from experiments.running.versions.edits import relevant_edits
 
         return relevant_edits(
             self.edits,
@@ -307,7 +307,7 @@ class RunConfig(TrainingOptions):
         if self.init is not None:
             found["init_content"] = file_hash(self.init)
         for kind, name in named_code(vars(self)).items():
-            from experiments.running.users_code import code_of, use_of
+            from experiments.running.versions.users_code import code_of, use_of
 
             found[f"{kind}_source"] = code_of(name).key_hash(use_of(kind, vars(self)))
         return found
@@ -320,7 +320,7 @@ class RunConfig(TrainingOptions):
     def build(self, data) -> Callable:
         """What makes one worker's initial model for ``data``."""
         from aldsgd.data.heterogeneity import scaled
-        from aldsgd.support.users_modules import imported
+        from aldsgd.tracking.users_modules import imported
         from aldsgd.workers import models
         from aldsgd.workers import saved_models as saving
         from experiments.running.model_builders import bind_builder

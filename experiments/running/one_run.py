@@ -23,10 +23,11 @@ from aldsgd.records.runs import Run
 from aldsgd.records.sharing import writable_folder
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete, RunWriter
-from aldsgd.support import attempt, module_state
+from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.source_digests import project_digest
-from aldsgd.support.users_modules import imported, of_the_user
+from aldsgd.tracking import module_state
+from aldsgd.tracking.source_digests import project_digest
+from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.checkpointer import before_each_checkpoint
 from aldsgd.training.samples import Samples
@@ -43,9 +44,9 @@ from experiments.running.model_builders import gets_data_by_position
 from experiments.running.model_export import save_models
 from experiments.running.options import Execution
 from experiments.running.progress import Progress
-from experiments.running.run_inputs import check_inputs, inputs_of, note_inputs
 from experiments.running.samples import samples_of
-from experiments.running.versions import kinds_of, version_of
+from experiments.running.versions.matching import kinds_of, version_of
+from experiments.running.versions.run_inputs import check_inputs, inputs_of, note_inputs
 
 #: A larger graph would take more space than the log, and no figure could show it.
 MAX_RECORDED_EDGES = 2000

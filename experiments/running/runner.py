@@ -21,11 +21,12 @@ from aldsgd.records.listings import check_experiment
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
-from aldsgd.support import attempt, module_state, source
-from aldsgd.support.certified import edits
+from aldsgd.support import attempt
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
 from aldsgd.support.pool import avoid_tqdm_semaphore
+from aldsgd.tracking import module_state, source
+from aldsgd.tracking.certified import edits
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
@@ -45,10 +46,10 @@ from experiments.running.garbage import importing_torch
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, launched
 from experiments.running.placement import place
-from experiments.running.present import present
-from experiments.running.same_source import agree_on_source
 from experiments.running.side_by_side import train_in_pool
-from experiments.running.unedited import keep_patches
+from experiments.running.versions.present import present
+from experiments.running.versions.same_source import agree_on_source
+from experiments.running.versions.unedited import keep_patches
 from experiments.running.wrapping import wrapped
 
 if TYPE_CHECKING:
@@ -116,8 +117,8 @@ def train_missing(
             from aldsgd.network.world import join
             from experiments.running.one_run import check, checkpoints_of
             from experiments.running.repairing import repair_state
-            from experiments.running.run_inputs import hold_inputs
             from experiments.running.samples import started_in_file_order
+            from experiments.running.versions.run_inputs import hold_inputs
             from experiments.running.workloads import inspect_runs
 
         if execution.deterministic and execution.device.startswith("cuda"):

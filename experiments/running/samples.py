@@ -14,14 +14,14 @@ from aldsgd.records.listings import listed_runs
 from aldsgd.records.same_data import data_hash
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.opened_files import command_number
 from aldsgd.support.streams import FIXED_SEED
-from aldsgd.support.users_modules import imported, of_the_user
+from aldsgd.tracking.opened_files import command_number
+from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
 from experiments.running.configuration import RunConfig, from_record, named_code
 from experiments.running.options import Execution
-from experiments.running.users_code import code_of
+from experiments.running.versions.users_code import code_of
 
 #: By which a module of the user's begins random numbers itself.
 SEEDS = re.compile(rb"seed\w*\(")

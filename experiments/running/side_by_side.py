@@ -19,9 +19,9 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.support.pool import KILLED, Pool, avoid_tqdm_semaphore
-from aldsgd.support.source_digests import require_inherited_source
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.support.visible_gpus import VISIBLE
+from aldsgd.tracking.source_digests import require_inherited_source
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.dispatch import (

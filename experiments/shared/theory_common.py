@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.support.cache import cache_dir, replace_file
-from aldsgd.support.certified import edits
 from aldsgd.support.commands import name_of_script
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.source_digests import project_digest
 from aldsgd.theory import records
+from aldsgd.tracking.certified import edits
+from aldsgd.tracking.source_digests import project_digest
 from experiments.running.command import command
 from experiments.running.options import Parser
 

@@ -7,7 +7,7 @@ from typing import Any
 from aldsgd.graphs import parse
 from aldsgd.method.schedule import KINDS as SCHEDULES
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.users_modules import of_the_user
+from aldsgd.tracking.users_modules import of_the_user
 from baselines import discovery
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs

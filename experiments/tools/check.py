@@ -49,13 +49,13 @@ from typing import Any
 import numpy as np
 
 from aldsgd.support.cache import replace_file
-from aldsgd.support.certified import CERTIFICATE, edits, write_certificate
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
 from aldsgd.support.installation import folder
+from aldsgd.tracking.certified import CERTIFICATE, edits, write_certificate
 from experiments.running.command import Session, command
-from experiments.running.edits import file_of
 from experiments.running.options import Parser
+from experiments.running.versions.edits import file_of
 
 FOLDER = folder() / "results" / "reference"
 #: Largest difference that float32 makes, and that between processors.

@@ -16,7 +16,7 @@ from baselines.discovery import from_class
 from experiments.report.inventory import in_python
 from experiments.running.configuration import ALWAYS, NAMES, RunConfig, from_record, option_names
 from experiments.running.run_options import configuration, run_parser
-from experiments.running.users_code import code_of
+from experiments.running.versions.users_code import code_of
 from experiments.shared.scales import EVERY
 
 

@@ -8,7 +8,7 @@ import pytest
 from aldsgd import ALDSGD
 from aldsgd.records.listings import read_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support import certified, source
+from aldsgd.tracking import certified, source
 from experiments import all as all_command
 from experiments import main_result, quickstart, run
 from experiments.cli import output

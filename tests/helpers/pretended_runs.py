@@ -7,7 +7,7 @@ import numpy as np
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import lines_of
-from experiments.running.run_inputs import inputs_of
+from experiments.running.versions.run_inputs import inputs_of
 
 
 def run_of(rows: list[dict], config: dict | None = None, **extra) -> Run:

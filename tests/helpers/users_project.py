@@ -3,8 +3,8 @@
 import importlib
 import sys
 
-from aldsgd.support import opened_files
-from experiments.running import users_code
+from aldsgd.tracking import opened_files
+from experiments.running.versions import users_code
 
 
 def enter(monkeypatch, folder, *further_folders):

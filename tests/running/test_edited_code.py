@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from aldsgd.records.store import RunStore
-from aldsgd.support import certified, source
-from aldsgd.support.syntax import syntax_hash
+from aldsgd.tracking import certified, source
+from aldsgd.tracking.syntax import syntax_hash
 from experiments import run
 from experiments.running.configuration import RunConfig, from_record
-from experiments.running.present import present
+from experiments.running.versions.present import present
 from experiments.tools import check
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call

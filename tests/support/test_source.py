@@ -9,7 +9,7 @@ import pytest
 
 from aldsgd.records import provenance
 from aldsgd.records.store import RunStore
-from aldsgd.support import source, source_digests
+from aldsgd.tracking import source, source_digests
 from aldsgd.training import trainer
 from aldsgd.training.signals import TimeUp
 from experiments.running import one_run
@@ -24,7 +24,7 @@ def test_importing_the_library_freezes_nothing():
 def test_the_import_hook_imports_nothing_itself():
     # Such an import would enter the hook again. It needs a new process, in which hardly anything is loaded yet.
     code = (
-        "import sys; from aldsgd.support import source; loaded = set(sys.modules); "
+        "import sys; from aldsgd.tracking import source; loaded = set(sys.modules); "
         "source._CopyFinder.find_spec('colorsys'); print(sorted(set(sys.modules) - loaded))"
     )
     root = Path(__file__).resolve().parents[2]

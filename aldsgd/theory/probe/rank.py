@@ -15,10 +15,10 @@ import numpy as np
 import torch
 
 from aldsgd.support.errors import ConfigError, brief, one_line
-from aldsgd.support.users_modules import imported
 from aldsgd.theory.probe.on_cpu import on_the_cpu
 from aldsgd.theory.probe.supervision import Setup, Status, users_line
 from aldsgd.theory.probe.vectors import Inputs
+from aldsgd.tracking.users_modules import imported
 
 
 class ProbedRank:

@@ -12,9 +12,9 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from aldsgd.support import source
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking import source
 
 SOURCES = Path(__file__).with_name("csrc")
 FLAGS = ("-std=c++17", "-O2", "-march=native", "-ffp-contract=fast", "-fno-strict-aliasing", "-shared", "-fPIC")

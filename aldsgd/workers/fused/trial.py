@@ -9,10 +9,10 @@ from contextlib import suppress
 import torch
 from torch import nn
 
-from aldsgd.support import source
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.pool import KILLED, describe_exit
 from aldsgd.support.streams import FIXED_SEED, torch_seed
+from aldsgd.tracking import source
 from aldsgd.workers.fused.compiler import is_intact, library_path
 from aldsgd.workers.fused.runner import FusedModel, FusedRunner
 from aldsgd.workers.models import BasicBlock, Bottleneck

@@ -5,7 +5,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 
-from aldsgd.support import source
+from aldsgd.tracking import source
 
 #: The name of a top-level module or package -> the folders in which to look for it.
 Roots = Callable[[str], Iterable[Path]]

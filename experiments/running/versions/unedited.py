@@ -10,10 +10,11 @@ from pathlib import Path
 from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import write
 from aldsgd.records.store import RunStore
-from aldsgd.support import installation, source
-from aldsgd.support.certified import CERTIFICATE, is_certified
+from aldsgd.support import installation
+from aldsgd.tracking import source
+from aldsgd.tracking.certified import CERTIFICATE, is_certified
 from experiments.running.configuration import RunConfig
-from experiments.running.users_code import code_of_edits
+from experiments.running.versions.users_code import code_of_edits
 
 
 def _git(*arguments: str) -> bytes:

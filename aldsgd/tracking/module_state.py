@@ -13,8 +13,8 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.support import source
-from aldsgd.support.used_variables import Used, used_by
+from aldsgd.tracking import source
+from aldsgd.tracking.used_variables import Used, used_by
 
 #: A larger container or array is taken for data, and is not copied.
 MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000

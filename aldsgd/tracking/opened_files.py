@@ -9,7 +9,7 @@ from importlib.util import source_from_cache
 from traceback import walk_stack
 from typing import Any, NamedTuple
 
-from aldsgd.support import source
+from aldsgd.tracking import source
 
 #: Beside the checkpoints of an interrupted run, this file lists what the run has read.
 INPUTS_FILE = "inputs.json"

@@ -10,8 +10,8 @@ from functools import cache, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
-from aldsgd.support import source
-from aldsgd.support.certified import edits
+from aldsgd.tracking import source
+from aldsgd.tracking.certified import edits
 
 
 class Used(NamedTuple):

@@ -19,9 +19,9 @@ from aldsgd.data.tasks import task_of
 from aldsgd.method.defaults import set_run_seed
 from aldsgd.records.inputs import is_same
 from aldsgd.records.runs import Run
-from aldsgd.support import module_state
 from aldsgd.support.as_python import digest, plain
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking import module_state
 from aldsgd.training.checkpoint import close
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.identity import ADDRESS, FIRST, first_steps, rehearse

@@ -10,8 +10,8 @@ import os
 from functools import cache
 from pathlib import Path
 
-from aldsgd.support import source
-from aldsgd.support.syntax import syntax_hash
+from aldsgd.tracking import source
+from aldsgd.tracking.syntax import syntax_hash
 
 CERTIFICATE = Path(__file__).with_name("certified.txt")
 #: Names a file to use instead. The test suite writes one for the working tree, so that it also runs before certifying.
@@ -41,6 +41,7 @@ _NOT_DECIDING = (
     "aldsgd/records/",
     "aldsgd/support/",
     "aldsgd/theory/",
+    "aldsgd/tracking/",
     "aldsgd/training/checkpoint",
     "aldsgd/training/fingerprint.py",
     "aldsgd/training/identity.py",
@@ -93,7 +94,7 @@ def edits(certificate: Path | None = None) -> tuple[str, ...]:
 def watch_edits() -> None:
     """Note what the edited files read. This must precede their import, which may read files itself."""
     if files := [source.project_files()[edit.partition(":")[0]] for edit in edits()]:
-        from aldsgd.support import opened_files
+        from aldsgd.tracking import opened_files
 
         opened_files.watch_files(edited=files)
 

@@ -4,10 +4,10 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from aldsgd.support.source_digests import source_digests
+from aldsgd.tracking.source_digests import source_digests
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.users_code import code_of, use_of
-from experiments.running.versions import version_of
+from experiments.running.versions.matching import version_of
+from experiments.running.versions.users_code import code_of, use_of
 
 if TYPE_CHECKING:
     from aldsgd.network.world import World

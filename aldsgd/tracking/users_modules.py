@@ -8,10 +8,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from aldsgd.support import opened_files
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import PACKAGE, baselines_folder, folder
 from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
+from aldsgd.tracking import opened_files
 
 # Folders of code that is not the user's.
 OURS = [PACKAGE, baselines_folder(), folder() / "experiments", Path(importlib.__file__).parent]

@@ -16,15 +16,15 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
-from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.opened_files import INPUTS_FILE
+from aldsgd.tracking.certified import edits
+from aldsgd.tracking.opened_files import INPUTS_FILE
 from baselines import discovery
 from experiments.running.configuration import NAMES, RunConfig, named_code
-from experiments.running.edits import file_of, relevant_edits
 from experiments.running.options import Execution
-from experiments.running.users_code import code_of_edits, code_on_disk, file_options
-from experiments.running.versions import Stored, Version, kinds_of, version_of
+from experiments.running.versions.edits import file_of, relevant_edits
+from experiments.running.versions.matching import Stored, Version, kinds_of, version_of
+from experiments.running.versions.users_code import code_of_edits, code_on_disk, file_options
 
 #: The configuration of a finished or an interrupted run, the inputs of each kind of its code, and the run if finished.
 Started = tuple[Mapping, Mapping[str, Inputs], Run | None]

@@ -7,10 +7,10 @@ from pathlib import Path
 from aldsgd.records.inputs import Inputs, is_file
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, writing
-from aldsgd.support.opened_files import INPUTS_FILE
+from aldsgd.tracking.opened_files import INPUTS_FILE
 from experiments.running.configuration import RunConfig, named_code
 from experiments.running.options import Execution
-from experiments.running.versions import kinds_of, version_of
+from experiments.running.versions.matching import kinds_of, version_of
 
 
 def hold_inputs(config: RunConfig, execution: Execution) -> None:

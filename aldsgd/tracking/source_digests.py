@@ -14,8 +14,8 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any
 
-from aldsgd.support import source
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking import source
 
 _MAIN = ("__main__", "__mp_main__")
 

@@ -19,15 +19,16 @@ from pathlib import Path
 from typing import Any
 
 from aldsgd.records.provenance import PACKAGES
-from aldsgd.support import installation, module_state, opened_files, source
+from aldsgd.support import installation
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
-from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.opened_files import Read
-from aldsgd.support.syntax import syntax_hash
-from aldsgd.support.users_modules import OURS, imported, of_the_user
-from experiments.running.imports import imported_files, syntax_nodes
+from aldsgd.tracking import module_state, opened_files, source
+from aldsgd.tracking.certified import edits
+from aldsgd.tracking.imports import imported_files, syntax_nodes
+from aldsgd.tracking.opened_files import Read
+from aldsgd.tracking.syntax import syntax_hash
+from aldsgd.tracking.users_modules import OURS, imported, of_the_user
 
 #: The fields of a configuration that decide how its data is read.
 DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
@@ -50,7 +51,7 @@ class Code:
         mentioned: The files that its string constants name. Compiled libraries open files without an audit event. No
             beginning shows such a file to ``--show``, or if a model reads it only later in a run.
         earlier_hashes: The hashes that versions up to 0.9 put into keys, if those knew all of this code.
-        key_hashes: The hash that ``versions.py`` has chosen for each ``use_of`` this code.
+        key_hashes: The hash that ``matching.py`` has chosen for each ``use_of`` this code.
     """
 
     root: Path
@@ -172,7 +173,7 @@ def _read_edits(entries: tuple[str, ...]) -> Code:
         helpers = set() if file in scripts else scripts
         modules |= imported_files(file, _folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
     opened_files.watch_files(modules.keys() - edited, edited=edited)
-    module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parent))
+    module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parents[1]))
     earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
     mentioned = [read for read in _mentioned_files(modules) if not read.path.endswith(".py")]
     return Code(

@@ -5,9 +5,10 @@ from collections.abc import Collection, Sequence
 from functools import cache
 from pathlib import Path
 
-from aldsgd.support import installation, source
+from aldsgd.support import installation
+from aldsgd.tracking import source
+from aldsgd.tracking.imports import imported_files
 from baselines import discovery
-from experiments.running.imports import imported_files
 
 #: Files that matter only for the methods that import them.
 _METHOD_FILES = ("baselines/", "aldsgd/al_dsgd", "aldsgd/method/leader_")

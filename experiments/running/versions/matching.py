@@ -17,13 +17,13 @@ from typing import Any, NamedTuple
 from aldsgd.records.inputs import MODULES, OUTPUT, Inputs, is_file, is_same, without_folder
 from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
-from aldsgd.support import opened_files
 from aldsgd.support.as_python import digest
+from aldsgd.tracking import opened_files
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.edits import methods_in, parts_decided_by
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
-from experiments.running.users_code import DATA_FIELDS, Code, code_of, code_of_edits, file_options, use_of
+from experiments.running.versions.edits import methods_in, parts_decided_by
+from experiments.running.versions.users_code import DATA_FIELDS, Code, code_of, code_of_edits, file_options, use_of
 
 #: The fields of a configuration on which each part of a beginning depends.
 _FIELDS = {"data": DATA_FIELDS, "model": (*DATA_FIELDS, "model")} | dict.fromkeys(
@@ -54,7 +54,7 @@ class Probe(NamedTuple):
     def run(self, execution: Execution) -> list[Any] | None:
         """Return what the code produces, or None if the data for it is not here."""
         with importing_torch():
-            from experiments.running import beginnings
+            from experiments.running.versions import beginnings
         reads_data = self.part == "model" or self.part == "data" and not named_code(vars(self.config))
         if reads_data and not beginnings.has_samples(self.config, execution):
             return None
@@ -170,7 +170,7 @@ class Version:
         if execution is None or run is None or self.kind == "data":  # the runner compares the hash of the samples
             return True
         if run.key not in self.produced:
-            from experiments.running.beginnings import fits_earlier_record
+            from experiments.running.versions.beginnings import fits_earlier_record
 
             self.produced[run.key] = [
                 fits_earlier_record(run, "model" if self.kind == "model" else "method", execution)
