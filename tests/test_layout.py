@@ -29,7 +29,7 @@ LAYERS = [
     ["aldsgd.method", "aldsgd.graphs.schedules"],
     ["aldsgd.al_dsgd", "aldsgd.al_dsgd_variants", "aldsgd.al_dsgd_on_one_page"],
     ["aldsgd.network"],
-    ["aldsgd.workers"],
+    ["aldsgd.workers", "aldsgd.engines"],
     ["aldsgd.training"],
     ["aldsgd.asynchronous"],
     ["aldsgd.training.start_run"],

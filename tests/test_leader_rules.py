@@ -12,7 +12,7 @@ from aldsgd.graphs.links import Link
 from aldsgd.method.step import Meter, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.migrations import exchanges_hash
+from aldsgd.training.resuming.migrations import exchanges_hash
 from baselines.dpsgd import DPSGD
 from experiments.running.configuration import RunConfig, from_record
 from tests.helpers import reference

@@ -17,8 +17,8 @@ from weakref import proxy
 import torch
 from torch import Tensor
 
+from aldsgd.engines.loop import WARM_UP, beside
 from aldsgd.method.step import Step
-from aldsgd.workers.engines import WARM_UP, beside
 
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2

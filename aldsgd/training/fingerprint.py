@@ -23,7 +23,7 @@ from aldsgd.tracking.certified import edits
 from aldsgd.tracking.syntax import syntax_hash
 from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.gradients import batch_of
-from aldsgd.training.identity import ADDRESS
+from aldsgd.training.resuming.identity import ADDRESS
 from aldsgd.workers.virtual_workers import drawing
 
 #: The files that matter only for the methods that they define.

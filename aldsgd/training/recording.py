@@ -18,8 +18,8 @@ from aldsgd.support.as_python import plain
 from aldsgd.support.choices import DATASETS
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.fingerprint import fingerprint_of
-from aldsgd.training.identity import options_of
 from aldsgd.training.options import TrainingOptions
+from aldsgd.training.resuming.identity import options_of
 
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")

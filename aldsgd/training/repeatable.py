@@ -16,7 +16,7 @@ from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import module_state
 from aldsgd.tracking.used_variables import used_by
-from aldsgd.training.identity import FIRST, rehearse
+from aldsgd.training.resuming.identity import FIRST, rehearse
 from aldsgd.training.settings import Settings
 
 #: What a state holds for itself, in a loop of one's own.

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from torch import Tensor, nn
 
 from aldsgd.support.errors import ConfigError, amount, package
-from aldsgd.training.final_state import FinalState
+from aldsgd.training.resuming.final_state import FinalState
 from aldsgd.training.watching import metric_of, size
 from aldsgd.workers.saved_models import AVERAGED, in_units, save_models
 from aldsgd.workers.virtual_workers import Workers, initial_model

@@ -16,10 +16,10 @@ from contextlib import contextmanager
 import torch
 from torch import Tensor
 
+from aldsgd.engines.loop import WARM_UP, Loop
 from aldsgd.support.errors import one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.training.gradients import Passes
-from aldsgd.workers.engines import WARM_UP, Loop
 from aldsgd.workers.flat_models import assign, remembered, running_statistics, same_modes
 from aldsgd.workers.virtual_workers import Workers, forked
 

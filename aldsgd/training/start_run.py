@@ -16,6 +16,7 @@ from torch import nn
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
+from aldsgd.engines.choice import describe_engine
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
@@ -23,10 +24,9 @@ from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, whole
 from aldsgd.tracking import module_state
-from aldsgd.training.checkpoint import Checkpoints
-from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.repeatable import ModuleVariables
 from aldsgd.training.result import Result
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.settings import Settings, several
 from aldsgd.training.stepper import Stepper, Steps
 from aldsgd.training.trainer import Trainer

@@ -22,10 +22,10 @@ from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
-from aldsgd.training.checkpoint import layout
 from aldsgd.training.cuda_graphs import EventClock, StepGraphs
 from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
+from aldsgd.training.resuming.checkpoint import layout
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
 from aldsgd.workers.flat_models import remembered, trainable

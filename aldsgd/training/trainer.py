@@ -16,6 +16,8 @@ from torch import Tensor, nn
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
+from aldsgd.engines import long_runs
+from aldsgd.engines.choice import estimate_seconds, fastest_engine, fastest_gpu_engine, switch_engine
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.cautions import warn_of_two_momenta
 from aldsgd.method.checks import checked
@@ -26,21 +28,19 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
 from aldsgd.tracking.source_digests import project_digest, source_digests
-from aldsgd.training.checkpoint import Checkpoints, Snapshot
-from aldsgd.training.checkpointer import Abandoned, Checkpointer
-from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, fastest_gpu_engine, switch_engine
-from aldsgd.training.former_defaults import accept_unused_settings, adopt_former_defaults, data_for_checkpoint
 from aldsgd.training.gradients import Passes, batch_of
-from aldsgd.training.identity import beginning, common_of, identity_of
-from aldsgd.training.mid_epoch import MidEpoch
 from aldsgd.training.repeatable import ModuleVariables, attributes, warn_of_changed
 from aldsgd.training.result import Result
+from aldsgd.training.resuming.checkpoint import Checkpoints, Snapshot
+from aldsgd.training.resuming.checkpointer import Abandoned, Checkpointer
+from aldsgd.training.resuming.former_defaults import accept_unused_settings, adopt_former_defaults, data_for_checkpoint
+from aldsgd.training.resuming.identity import beginning, common_of, identity_of
+from aldsgd.training.resuming.mid_epoch import MidEpoch
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.unused_settings import check_new_run
 from aldsgd.training.watching import bar, metric_of, summary
-from aldsgd.workers import long_runs
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import check_rounding, keep_freed_memory
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
@@ -512,7 +512,7 @@ class Trainer:
         If the checkpoint was written during an epoch, the next ``train_epoch`` continues that epoch. Raises ConfigError
         if the checkpoint belongs to another run.
         """
-        from aldsgd.training.resuming import restore_counters, restore_tensors
+        from aldsgd.training.resuming.restoring import restore_counters, restore_tensors
 
         if self._follow_checkpoint(checkpoints.folder):
             checkpoints.identity = ""
@@ -556,12 +556,12 @@ class Trainer:
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""
-        from aldsgd.training.migrations import compared_then
-        from aldsgd.training.resuming import check_snapshot
+        from aldsgd.training.resuming.migrations import compared_then
+        from aldsgd.training.resuming.restoring import check_snapshot
 
         accept_unused_settings(checkpoints.of(self.identity), self.settings)
         return checkpoints.newest(partial(check_snapshot, self), partial(compared_then, trainer=self))
 
     def identity(self) -> dict:
-        """What tells this run from others (``aldsgd.training.identity``)."""
+        """What tells this run from others (``aldsgd.training.resuming.identity``)."""
         return identity_of(self)

@@ -1,1 +1,1 @@
-"""The models of the workers, as rows of one tensor: gradients, local optimizers, evaluation."""
+"""The models of the workers as rows of one tensor, with their optimizers and their evaluation."""

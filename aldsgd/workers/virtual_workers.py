@@ -16,10 +16,10 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from aldsgd.engines.loop import Loop, Loss
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.streams import torch_seed
-from aldsgd.workers.engine_names import choose, path_of
-from aldsgd.workers.engines import Loop, Loss
+from aldsgd.workers.engines import choose, path_of
 from aldsgd.workers.flat_models import (
     asleep,
     assign,

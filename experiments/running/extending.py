@@ -51,7 +51,7 @@ def state_folder(store: RunStore, config: RunConfig) -> Path:
 
 def keep_state(store: RunStore, config: RunConfig, result: "Result") -> None:
     """Write the final state of a run. All processes call this. Raises ConfigError if it cannot be written."""
-    from aldsgd.training.checkpoint import Checkpoints
+    from aldsgd.training.resuming.checkpoint import Checkpoints
 
     trainer, state = result.trainer, result.state
     assert state is not None
@@ -70,7 +70,7 @@ def lacks_state(store: RunStore, config: RunConfig, keep: bool | None) -> bool:
 
     By default, a state whose folder is gone is not missed, so that deleting it frees the space.
     """
-    from aldsgd.training.checkpoint import Checkpoints
+    from aldsgd.training.resuming.checkpoint import Checkpoints
 
     folder = state_folder(store, config)
     return bool(folder.exists() if keep is None else keep) and not Checkpoints(folder).is_whole()
@@ -81,7 +81,7 @@ def start_from_kept_states(store: RunStore, configs: Sequence[RunConfig], more: 
 
     Raises ConfigError, before anything is written, if a run has none and may not be trained from the start.
     """
-    from aldsgd.training.checkpoint import Checkpoints
+    from aldsgd.training.resuming.checkpoint import Checkpoints
 
     names = (path.name for path in (store.root / "states").glob("*/epoch-*"))
     lengths = sorted({int(match[1]) + 1 for match in map(_STATE.fullmatch, names) if match}, reverse=True)

@@ -28,8 +28,8 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
 from aldsgd.tracking.source_digests import project_digest
 from aldsgd.tracking.users_modules import imported, of_the_user
-from aldsgd.training.checkpoint import Checkpoints
-from aldsgd.training.checkpointer import before_each_checkpoint
+from aldsgd.training.resuming.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpointer import before_each_checkpoint
 from aldsgd.training.samples import Samples
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer

@@ -8,11 +8,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from aldsgd.engines.long_runs import repays_fused
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.machine import available_memory
-from aldsgd.workers.long_runs import repays_fused
 from experiments.running import estimate
 from experiments.running.arithmetic import Arithmetic
 from experiments.running.configuration import RunConfig

@@ -17,7 +17,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED
 from aldsgd.tracking.opened_files import command_number
 from aldsgd.tracking.users_modules import imported, of_the_user
-from aldsgd.training.former_defaults import checkpoint_data_hash
+from aldsgd.training.resuming.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
 from experiments.running.configuration import RunConfig, from_record, named_code
 from experiments.running.options import Execution

@@ -10,16 +10,16 @@ from functools import partial
 import torch
 from torch import Tensor, nn
 
+from aldsgd.engines.choice import count_operations, narrow_engine
+from aldsgd.engines.fused.compiler import load_library
+from aldsgd.engines.fused.trial import run_trial
+from aldsgd.engines.long_runs import OPERATIONS_PER_SECOND
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.engine_choice import count_operations, narrow_engine
 from aldsgd.training.gradients import batch_of
-from aldsgd.workers.engine_names import obstacle_to
+from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.evaluation import STATISTICS_BATCH
-from aldsgd.workers.fused.compiler import load_library
-from aldsgd.workers.fused.trial import run_trial
-from aldsgd.workers.long_runs import OPERATIONS_PER_SECOND
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
 from experiments.running.arithmetic import Partners

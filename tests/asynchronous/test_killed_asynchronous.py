@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from aldsgd.records.store import RunStore
-from aldsgd.training.checkpoint import Snapshot
+from aldsgd.training.resuming.checkpoint import Snapshot
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from tests.helpers import warm

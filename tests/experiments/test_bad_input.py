@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 import paper_tables
 import theory_report
 from aldsgd.records.store import RunStore
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from baselines import discovery as registry
 from experiments import run
 from experiments.running import one_run

@@ -12,7 +12,7 @@ import torch
 from aldsgd.records.store import RunStore
 from aldsgd.support import gpu_build, visible_gpus
 from aldsgd.support.visible_gpus import VISIBLE, idle_gpus
-from aldsgd.training.checkpointer import Checkpointer
+from aldsgd.training.resuming.checkpointer import Checkpointer
 from aldsgd.training.signals import TimeUp
 from experiments import run
 from experiments.running import default_device, estimate

@@ -6,11 +6,11 @@ from unittest.mock import patch
 import pytest
 from torch import nn
 
+from aldsgd.engines import long_runs
+from aldsgd.engines.fused import runner
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.workers import long_runs
-from aldsgd.workers.fused import runner
 from baselines import discovery
 from experiments import run
 from experiments.running import estimate, placement, workloads

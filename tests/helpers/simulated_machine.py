@@ -24,7 +24,7 @@ import torch.distributed as dist
 
 from aldsgd.records.writer import RunWriter
 from aldsgd.support.pool import Pool
-from aldsgd.training.checkpointer import Checkpointer
+from aldsgd.training.resuming.checkpointer import Checkpointer
 from tests.helpers import pretended_gpu
 
 

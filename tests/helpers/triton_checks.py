@@ -66,8 +66,8 @@ def shared_memory(capability, precision):
     import triton
     from triton.backends.compiler import GPUTarget
 
-    from aldsgd.workers.gpu.layout import Layout
-    from aldsgd.workers.gpu.trunk import Pass
+    from aldsgd.engines.gpu.layout import Layout
+    from aldsgd.engines.gpu.trunk import Pass
 
     class NoGpu:
         get_current_target = staticmethod(lambda: GPUTarget("cuda", capability, 32))

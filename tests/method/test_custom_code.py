@@ -9,7 +9,7 @@ from aldsgd import ALDSGD, DPSGD, AdaptiveConsensus, Algorithm, ConfigError, Set
 from aldsgd.graphs import ring
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.checks import UNCALLED_HOOKS
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.workers.optimizer import LocalRule
 
 GOSSIP = DPSGD(ring(4))

@@ -18,9 +18,9 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import _cell, columns
 from aldsgd.support.errors import ConfigError
-from aldsgd.training import migrations as identity
-from aldsgd.training.identity import first_steps
-from aldsgd.training.migrations import exchanges_hash
+from aldsgd.training.resuming import migrations as identity
+from aldsgd.training.resuming.identity import first_steps
+from aldsgd.training.resuming.migrations import exchanges_hash
 from baselines import dpsgd
 from experiments.running.configuration import from_record
 

@@ -24,7 +24,7 @@ from aldsgd.records import writer as writing
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.workers.saved_models import load_model
 from experiments import run
 from experiments.running import one_run

@@ -31,8 +31,8 @@ from aldsgd.graphs import ring
 from aldsgd.records.listings import load_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
-from aldsgd.training import checkpoint
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming import checkpoint
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from experiments import convergence, quickstart, run
 from experiments.tools import pack
 from tests.helpers.calling import call

@@ -12,7 +12,7 @@ from aldsgd.records.listings import load_experiment, names, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from baselines.dpsgd import DPSGD
 from experiments.report.selections import select
 from experiments.running.configuration import RunConfig

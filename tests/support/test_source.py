@@ -39,7 +39,7 @@ def test_the_users_modules_are_those_that_an_object_uses(tmp_path, monkeypatch):
     import_module("own_paths")
     found = source_digests.source_digests([import_module("own_net").Net()])
     assert found.keys() - source_digests.source_digests().keys() == {"own_net.py", "own_layers.py"}
-    assert {"aldsgd/workers/fused/csrc/trunk.cpp", "baselines/dpsgd.py"} <= found.keys()
+    assert {"aldsgd/engines/fused/csrc/trunk.cpp", "baselines/dpsgd.py"} <= found.keys()
 
 
 def test_of_the_main_script_only_the_definitions_in_use_count(tmp_path, monkeypatch):

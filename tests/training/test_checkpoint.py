@@ -13,8 +13,8 @@ import torch
 from aldsgd.data.datasets import load
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.checkpoint import Checkpoints
-from aldsgd.training.migrations import agreed
+from aldsgd.training.resuming.checkpoint import Checkpoints
+from aldsgd.training.resuming.migrations import agreed
 from aldsgd.training.trainer import Trainer
 from baselines import dpsgd
 from experiments.running.configuration import RunConfig

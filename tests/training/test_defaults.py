@@ -16,7 +16,7 @@ from aldsgd.graphs import ring, star
 from aldsgd.graphs.schedules import equidyn, random_matching
 from aldsgd.method.algorithm import nested
 from aldsgd.method.codecs import RandomSparse
-from aldsgd.training.checkpoint import _digest
+from aldsgd.training.resuming.checkpoint import _digest
 from baselines.discovery import METHODS
 from experiments.running.configuration import RunConfig
 

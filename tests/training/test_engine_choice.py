@@ -8,13 +8,14 @@ import torch.nn.functional as F
 from torch import nn
 
 from aldsgd import DPSGD, Data, Settings, train
+from aldsgd.engines import choice as engine_choice
+from aldsgd.engines import faster_layers, long_runs, products
+from aldsgd.engines.faster_layers import onednn_is_faster
+from aldsgd.engines.fused import trial
+from aldsgd.engines.layers import as_sequential
 from aldsgd.graphs import ring
-from aldsgd.training import engine_choice
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers import faster_layers, long_runs, models, products
-from aldsgd.workers.faster_layers import onednn_is_faster
-from aldsgd.workers.fused import trial
-from aldsgd.workers.tracing import as_sequential
+from aldsgd.workers import models
 from tests.workers.test_fused import Viewed, needs_compiler
 
 GENERATOR = torch.Generator().manual_seed(0)

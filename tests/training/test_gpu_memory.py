@@ -19,13 +19,13 @@ from torch import nn
 from aldsgd.asynchronous import mailbox
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import TASKS
+from aldsgd.engines.stacked import Stacked
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import READY
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import evaluation, models
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
-from aldsgd.workers.stacked_engines import Stacked
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
 from experiments.cli.paper_plan import grid

@@ -16,8 +16,8 @@ from aldsgd.graphs import Rotation, line
 from aldsgd.method.codecs import Sign
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, difference
-from aldsgd.training.checkpoint import Checkpoints
-from aldsgd.training.identity import common_of, method_of
+from aldsgd.training.resuming.checkpoint import Checkpoints
+from aldsgd.training.resuming.identity import common_of, method_of
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from baselines.dpsgd import DPSGD, ReleasedDPSGD

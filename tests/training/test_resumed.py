@@ -9,7 +9,7 @@ import pytest
 from aldsgd.data.datasets import load
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.checkpoint import Snapshot
+from aldsgd.training.resuming.checkpoint import Snapshot
 from aldsgd.training.trainer import Trainer
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution

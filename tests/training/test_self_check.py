@@ -11,12 +11,12 @@ import torch
 from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, load
+from aldsgd.engines.stacked import Stacked
 from aldsgd.graphs import ring
 from aldsgd.training import cuda_graphs, stepper
 from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers.stacked_engines import Stacked
 from baselines.related.adsgd import ADSGD
 from experiments import run as run_script
 from tests.helpers import pretended_gpu

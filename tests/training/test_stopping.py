@@ -15,7 +15,7 @@ import torch
 from aldsgd import DPSGD, Settings, Trainer, load, train
 from aldsgd.graphs import ring
 from aldsgd.training import signals
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.signals import STOP_SIGNALS, Interrupted, Stopped, TimeUp, deferred_signals
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import models

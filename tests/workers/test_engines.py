@@ -12,14 +12,14 @@ from torch.nn import functional as F
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.shards import normalise
+from aldsgd.engines.loop import known
 from aldsgd.graphs import ring
 from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.workers.engine_names import engine_class
-from aldsgd.workers.engines import known
+from aldsgd.workers.engines import engine_class
 from aldsgd.workers.flat_models import untrained
 from aldsgd.workers.virtual_workers import Workers, initial_model
 from baselines.dpsgd import DPSGD

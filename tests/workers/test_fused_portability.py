@@ -8,8 +8,8 @@ import sys
 import pytest
 
 from aldsgd import ConfigError
-from aldsgd.workers.fused import compiler
-from aldsgd.workers.fused.trial import run_trial
+from aldsgd.engines.fused import compiler
+from aldsgd.engines.fused.trial import run_trial
 from tests.workers.test_fused import needs_compiler
 
 pytestmark = needs_compiler

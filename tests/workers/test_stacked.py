@@ -20,20 +20,20 @@ from torch import nn
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data, load
 from aldsgd.data.tasks import CLASSIFICATION
+from aldsgd.engines.stacked_layers import obstacle
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import tf32_switches
-from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
-from aldsgd.workers.engine_names import choose
+from aldsgd.workers.engines import choose
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic
-from aldsgd.workers.stacked import obstacle
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single

@@ -13,12 +13,12 @@ import torch
 from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, load, train
+from aldsgd.engines.choice import TRITON_STEPS, fastest_gpu_engine
+from aldsgd.engines.gpu import requirements
 from aldsgd.graphs import ring
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.engine_choice import TRITON_STEPS, fastest_gpu_engine
 from aldsgd.workers import models
-from aldsgd.workers.engine_names import obstacle_to
-from aldsgd.workers.gpu import requirements
+from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.virtual_workers import Workers
 from tests.helpers.pretended_gpu import REAL_GPU, pretended
 from tests.helpers.triton_checks import NETWORKS, errors, network

@@ -28,16 +28,16 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches, normalise, split
 from aldsgd.data.tasks import task_of
+from aldsgd.engines.choice import count_operations
+from aldsgd.engines.loop import WARM_UP
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, one_line
-from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import Stepper
-from aldsgd.workers.engine_names import obstacle_to
-from aldsgd.workers.engines import WARM_UP
+from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.models import TOKEN_MODELS
 from aldsgd.workers.precision import prepare_device

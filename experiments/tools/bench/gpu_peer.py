@@ -11,7 +11,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from aldsgd.data.tasks import token_loss
-from aldsgd.workers.engines import WARM_UP, beside
+from aldsgd.engines.loop import WARM_UP, beside
 from aldsgd.workers.precision import Arithmetic
 
 #: cuDNN's fastest kernels need each tensor to begin at a multiple of this many numbers.

@@ -10,13 +10,13 @@ from torch import nn
 from torch.nn.functional import cross_entropy
 
 from aldsgd.al_dsgd import ALDSGD
+from aldsgd.engines.choice import fastest_engine, switch_engine
 from aldsgd.graphs import line
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.engine_choice import fastest_engine, switch_engine
 from aldsgd.training.settings import Settings
 from aldsgd.workers.virtual_workers import initial_model
 from baselines.allreduce import AllReduce

@@ -1,0 +1,1 @@
+"""The engines, which are ways to compute the gradients of all workers of a process."""

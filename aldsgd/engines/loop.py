@@ -1,0 +1,235 @@
+"""The plain loop over workers, on which every engine builds."""
+
+from collections.abc import Callable, Iterable, Sequence
+from contextlib import AbstractContextManager, ExitStack, nullcontext
+from functools import partial
+from weakref import proxy
+
+import torch
+from torch import Tensor, nn
+from torch.func import functional_call, grad_and_value, vmap
+
+from aldsgd.data.tasks import Loss
+from aldsgd.engines.faster_layers import FasterLayers
+from aldsgd.engines.layers import as_sequential
+from aldsgd.workers.flat_models import hooked, trainable
+
+# Layers whose stacked form under vmap measures faster than a loop over workers on CPUs, and which draw nothing at
+# random and keep no statistics. Convolutions are slower there.
+STACKABLE = (nn.Flatten, nn.Linear, nn.ReLU, nn.Tanh, nn.Sigmoid, nn.GELU, nn.Identity, nn.LayerNorm)
+
+
+# Workers from which on one call under vmap measures faster than as many in a loop, on a CPU: it costs 1 ms by itself.
+MANY = 8
+
+#: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
+WARM_UP = 3
+
+
+class Loop:
+    """Worker after worker. ``workers``: the ``Workers`` whose modules, parameters and gradients it works on."""
+
+    #: Whether every step launches the same kernels and draws nothing at random, so that a CUDA graph can replay it.
+    replayable = False
+    #: Whether the models are known to have no buffers and no modes, so that an evaluation has nothing to restore.
+    stateless = False
+    #: Samples in a test batch on a CPU: few enough for the activations to stay in the cache.
+    test_batch = 100
+
+    def __init__(self, workers):
+        self.workers = proxy(workers)  # who hold this engine, and go with the last one that holds them
+
+    @staticmethod
+    def obstacle(model: nn.Module) -> str | None:
+        """What in ``model`` this engine cannot run, or None."""
+        return None
+
+    def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
+        """Mini-batch losses (w,), and their gradients into the workers' rows; see ``Workers.compute_gradients``."""
+        return self.some(inputs, targets, step, range(len(self.workers.modules)))
+
+    def some(self, inputs: Tensor, targets: Tensor, step: int | Sequence[int], which: Sequence[int]) -> Tensor:
+        """The same of the workers at the positions ``which`` alone, worker after worker whatever the engine; ``step``:
+        one for all, or one for each."""
+        steps = [step] * len(which) if isinstance(step, int) else step
+        tasks = [partial(self._gradient, i, inputs[k], targets[k], steps[k]) for k, i in enumerate(which)]
+        losses = self.run_all(tasks)
+        return torch.stack(losses).to(self.workers.dtype) if losses else self.workers.parameters.new_empty(0)
+
+    def _gradient(self, i: int, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
+        workers = self.workers
+        workers.gradients[i].zero_()
+        own = workers.tensors[i]
+        before = [p.grad._version for p in own]
+        workers.reseed("torch", workers.hosted[i], step)
+        with workers.arithmetic.forward():
+            scores = self.forward(workers.modules[i], inputs.to(memory_format=workers.layout))
+        loss = workers.losses(i, scores.to(workers.dtype), targets)
+        loss.backward()
+        workers.reclaim(i)
+        workers.unused[i] = [p for p, version in zip(own, before, strict=True) if p.grad._version == version]
+        return loss.detach().to(workers.device, copy=True)
+
+    def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
+        """Return the outputs of one worker's module."""
+        return module(inputs)
+
+    def run_all(self, tasks: Sequence[Callable[[], Tensor]]) -> list[Tensor]:
+        """Return the results of the passes of several workers."""
+        return [task() for task in tasks]
+
+    def threads(self) -> AbstractContextManager:
+        """Return the context of an epoch or an evaluation, within which an engine may have threads of its own."""
+        return nullcontext()
+
+    def release_memory(self) -> None:
+        """Free what the engine keeps between passes, since a finished run may live on in its result."""
+
+    def begin_epoch(self) -> None:
+        """Notice if the models no longer do what they did when the engine read them."""
+
+    def together(self, inputs: Tensor, targets: Tensor, steps: Sequence[int], which: Sequence[int]) -> Tensor:
+        """As ``some``, each worker at a step of its own, in one call where the engine has one."""
+        return self.some(inputs, targets, steps, which)
+
+    def outputs(self, inputs: Tensor) -> Tensor:
+        """Outputs (w, b, ...) of every model on the same inputs (b, ...)."""
+        workers = self.workers
+        hosted = zip(workers.hosted, workers.modules, strict=True)
+        tasks = [partial(workers.output, partial(self.forward, module), inputs, worker) for worker, module in hosted]
+        return torch.stack(self.run_all(tasks))
+
+    def averaged_output(self, inputs: Tensor) -> Tensor:
+        """Return the outputs of the first module, while it holds the averaged model or a centre."""
+        return self.workers.output(partial(self.forward, self.workers.modules[0]), inputs)
+
+    def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
+        """Set the running statistics of ``layers``, which are in training mode, to their mean over the batches."""
+        seen = dict.fromkeys(layers, 0)
+
+        def weigh(layer: nn.Module, inputs: tuple[Tensor, ...]) -> None:
+            # The mean over samples, however they are cut into batches, and over uses of the layer.
+            seen[layer] += len(inputs[0])
+            layer.momentum = len(inputs[0]) / seen[layer]
+
+        with ExitStack() as hooks:
+            for layer in layers:
+                hooks.enter_context(layer.register_forward_pre_hook(weigh))
+            for batch in batches:
+                self.workers.output(partial(self.forward, model), batch)
+
+
+class OneDNN(Loop):
+    """Worker after worker, with the replacements of ``FasterLayers``."""
+
+    def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
+        with FasterLayers() if inputs.is_cpu else nullcontext():
+            return module(inputs)
+
+
+class Layered(OneDNN):
+    """The engines that run the layers of all workers together.
+
+    Attributes:
+        networks: The workers' models, or for a custom class, the ``Sequential`` that its forward method amounts to.
+    """
+
+    def __init__(self, workers) -> None:
+        super().__init__(workers)
+        first = workers.modules[0]
+        self.traced = self.obstacle(first) is not None
+        self.networks = [as_sequential(module) if self.traced else module for module in workers.modules]
+
+    def begin_epoch(self) -> None:
+        if self.traced and repr(as_sequential(self.workers.modules[0])) != repr(self.networks[0]):
+            self.workers.use_engine("loop", "the model's forward method changed during the run")
+
+
+class Vmap(Layered):
+    """The workers of a plain feed-forward network, batched by ``torch.func.vmap``.
+
+    Not replayable: under vmap torch takes the cross entropy apart into steps that bring constants from the host.
+    """
+
+    def __init__(self, workers):
+        super().__init__(workers)
+        workers = self.workers
+        template, own = self.networks[0], trainable(workers.modules[0])
+        self.stateless = not self.traced and not any(True for _ in template.buffers())
+        sizes = [p.numel() for p in own]
+        # Where each parameter stands: at several places if it is tied, at one if a whole layer is used twice. By itself
+        # ``functional_call`` ties both alike, and leaves its own tensors in such a layer.
+        at = {id(p): k for k, p in enumerate(own)}
+        index_of = self.index_of = {
+            f"{prefix}.{name}" if prefix else name: at[id(p)]
+            for prefix, module in template.named_modules()
+            for name, p in module._parameters.items()
+            if id(p) in at
+        }
+
+        def columns(matrix):
+            parts = matrix.split(sizes, dim=1)
+            return [part.view(len(matrix), *p.shape) for part, p in zip(parts, own, strict=True)]
+
+        def run(p, x):
+            tied = {name: p[k] for name, k in index_of.items()}
+            return functional_call(template, tied, (x,), tie_weights=False)
+
+        # Without the workers, who may be gone while a compiled program is still in use.
+        arithmetic, mean_loss, dtype = workers.arithmetic, workers.loss, workers.dtype
+
+        def loss(p, x, y):
+            with arithmetic.forward():
+                scores = run(p, x)
+            return mean_loss(scores.to(dtype), y)
+
+        self.parameters, self.places = columns(workers.parameters), columns(workers.gradients)
+        self.run = vmap(run, in_dims=(0, None))
+        self.step = vmap(grad_and_value(loss))
+
+    @staticmethod
+    def obstacle(model):
+        # By the exact class: one derived from it can do anything in its ``forward``.
+        for module in model.modules():
+            if type(module) not in (*STACKABLE, nn.Sequential):
+                return f"a {type(module).__name__}"
+            if type(module) is nn.Sequential and module._parameters:  # which have no gradient
+                return "a Sequential with parameters of its own"
+            if hooked(module):
+                return f"a {type(module).__name__} with hooks"
+        return None
+
+    def gradients(self, inputs, targets, step):
+        gradients, losses = self.step(self.parameters, inputs, targets)
+        for place, gradient in zip(self.places, gradients, strict=True):
+            place.copy_(gradient)
+        return losses
+
+    def together(self, inputs, targets, steps, which):
+        if len(which) == len(self.workers.modules):
+            return self.gradients(inputs, targets, steps[0])
+        if len(which) < MANY:
+            return self.some(inputs, targets, steps, which)
+        some = torch.tensor(which, device=self.workers.device)
+        # Each parameter for itself: a product of matrices likes weights that lie together.
+        gradients, losses = self.step([part.index_select(0, some) for part in self.parameters], inputs, targets)
+        for place, gradient in zip(self.places, gradients, strict=True):
+            place.index_copy_(0, some, gradient)
+        return losses
+
+    def outputs(self, inputs):
+        return self.run(self.parameters, inputs.clone())
+
+
+def beside(stream: torch.cuda.Stream) -> AbstractContextManager:
+    """What happens inside runs on ``stream``, after all that the current one was given before."""
+    stream.wait_stream(torch.cuda.current_stream(stream.device))
+    return torch.cuda.stream(stream)
+
+
+def known(loss: Loss) -> bool:
+    """Whether a loss is torch's or of a task; another may draw at random or look at values, as only a loop can."""
+    while isinstance(loss, partial):
+        loss = loss.func
+    home = type(loss).__module__ if isinstance(loss, nn.Module) else getattr(loss, "__module__", "")
+    return home in ("torch.nn.functional", "torch.nn.modules.loss", "aldsgd.data.tasks")

@@ -1,0 +1,1 @@
+"""Checkpoints: when they are written, which run they belong to, and how a run resumes from one."""
