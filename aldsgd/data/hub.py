@@ -8,6 +8,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from aldsgd.records.sharing import writable_folder
+from aldsgd.support.cache import rename
 from aldsgd.support.errors import ConfigError, one_line, package
 
 #: $HF_ENDPOINT names a mirror instead, as it does for Hugging Face's own libraries.
@@ -49,7 +50,7 @@ def download(name: str, root: Path, verify: Callable[[Path], None]) -> Path:
         verify(staging / folder)
         if os.path.lexists(target):  # a damaged copy, which is not ours to delete
             target = target.with_name(f"{target.name}-{uuid.uuid4().hex[:8]}")
-        (staging / folder).rename(target)
+        rename(staging / folder, target)
     except Exception as error:  # the versions of huggingface_hub use different HTTP clients, each with its own errors
         raise ConfigError(f"{endpoint}: {one_line(error)}") from None
     finally:

@@ -18,7 +18,7 @@ import numpy as np
 
 from aldsgd.records.keys import canonical
 from aldsgd.records.runs import FORMAT, Run, keep_copy
-from aldsgd.support.cache import flush, replace_file
+from aldsgd.support.cache import flush, rename, replace_file
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.support.paths import permitted
 
@@ -140,7 +140,7 @@ class RunWriter:
         with writing(json_path, MAKE_ROOM):
             replace_file(json_path, partial(write_through, text.encode()))
         with writing(self.path, MAKE_ROOM):
-            os.replace(self.part, self.path)
+            rename(self.part, self.path)
             flush(self.path.parent)  # what follows drops the checkpoints
         self._file.close()
         run = self.store.load(self.config)

@@ -1,8 +1,9 @@
-"""Where solved mixing weights and decoded data are kept between runs."""
+"""Write files atomically, and keep solved mixing weights and decoded data between runs."""
 
 import contextlib
 import errno
 import os
+import time
 import uuid
 import warnings
 from collections.abc import Callable
@@ -14,6 +15,9 @@ import numpy as np
 
 from aldsgd.support.installation import INSTALLED
 from aldsgd.support.paths import user_path
+
+#: The seconds to wait after each refusal of a rename.
+RENAME_WAITS = (0.02, 0.05, 0.1, 0.25, 0.5, 1.0)
 
 
 def cache_dir() -> Path:
@@ -61,13 +65,29 @@ def replace_file(path: Path, write) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         try:
             write(temporary)
-            os.replace(temporary, path)
+            rename(temporary, path)
         except BaseException:
             with contextlib.suppress(OSError):
                 temporary.unlink()
             raise
     except OSError as error:
         raise OSError(error.errno or errno.EIO, error.strerror or str(error), str(path)) from error
+
+
+def rename(source: Path, target: Path) -> None:
+    """Rename a file or a folder atomically, and try again for two seconds while the system refuses.
+
+    On Windows and its drives in WSL, a virus scanner, an indexer or OneDrive briefly holds each new file open, and
+    neither the file nor its folder can be renamed meanwhile.
+    """
+    for wait in RENAME_WAITS:
+        try:
+            return os.replace(source, target)
+        except OSError as error:
+            if error.errno not in (errno.EACCES, errno.EPERM, errno.EBUSY):
+                raise
+        time.sleep(wait)
+    os.replace(source, target)
 
 
 def flush(path: Path) -> None:

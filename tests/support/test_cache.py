@@ -7,7 +7,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from aldsgd.records.store import RunStore
+from aldsgd.support import cache
 from aldsgd.support.cache import replace_file
+from experiments import run
+from tests.helpers.calling import call
 
 
 def full_disk(path):
@@ -80,3 +84,41 @@ def test_suffixes_are_kept_for_writers_that_look_at_them(tmp_path):
     replace_file(tmp_path / "kept.npz", lambda temporary: np.savez(temporary, a=[1, 2]))
     assert [file.name for file in tmp_path.iterdir()] == ["kept.npz"]
     assert np.load(tmp_path / "kept.npz")["a"].tolist() == [1, 2]
+
+
+def refuse_renames(monkeypatch, count, number=errno.EACCES):
+    """Refuse each rename so many times before it succeeds, as a virus scanner does. Return the refused sources."""
+    refused, replace = [], os.replace
+
+    def refusing(source, target):
+        if refused.count(source) < count:
+            refused.append(source)
+            raise OSError(number, os.strerror(number))
+        replace(source, target)
+
+    monkeypatch.setattr(os, "replace", refusing)
+    monkeypatch.setattr(cache, "RENAME_WAITS", (0, 0, 0))
+    return refused
+
+
+@pytest.mark.parametrize("number", [errno.EACCES, errno.EPERM, errno.EBUSY])
+def test_a_refused_rename_is_tried_again(tmp_path, monkeypatch, number):
+    refused = refuse_renames(monkeypatch, 3, number)
+    replace_file(tmp_path / "kept.txt", lambda temporary: temporary.write_text("new"))
+    assert len(refused) == 3 and (tmp_path / "kept.txt").read_text() == "new"
+
+
+@pytest.mark.parametrize("number, attempts", [(errno.EACCES, 4), (errno.ENOSPC, 1)])
+def test_a_lasting_refusal_and_any_other_error_are_raised(tmp_path, monkeypatch, number, attempts):
+    refused = refuse_renames(monkeypatch, 99, number)
+    with pytest.raises(OSError, match=os.strerror(number)):
+        replace_file(tmp_path / "kept.txt", Path.touch)
+    assert len(refused) == attempts and list(tmp_path.iterdir()) == []
+
+
+def test_a_run_finishes_although_each_of_its_renames_is_refused_once(tmp_path, monkeypatch):
+    refused = refuse_renames(monkeypatch, 1)
+    options = "--method", "dpsgd", "--epochs", 2, "--train-images", 256, "--checkpoint-every", 1
+    ended = call(run, *options, "--results", tmp_path)
+    assert ended.code == 0 and len(RunStore(tmp_path).runs()) == 1, ended.err
+    assert {".partial", ".part", ".json"} <= {path.suffix or path.name for path in map(Path, refused)}

@@ -35,6 +35,7 @@ from torch import Tensor
 
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest
+from aldsgd.support.cache import rename
 from aldsgd.support.errors import ConfigError, checked_format, difference, one_line, writing
 from aldsgd.support.paths import user_path
 from aldsgd.tracking.opened_files import INPUTS_FILE
@@ -172,7 +173,7 @@ class Checkpoints:
                 record = json.loads(json.dumps(record))
                 (partial / "state.json").write_text(json.dumps(record | {"sha256": _digest(record)}), encoding="utf-8")
                 _drop(target)
-                os.rename(partial, target)
+                rename(partial, target)
         finally:
             _drop(partial)
         paths = self._paths()
