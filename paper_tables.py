@@ -33,6 +33,7 @@ from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.shared.forked import reporting, run_all
+from experiments.shared.outputs import write_output
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies
 from experiments.study.lookup import loading_once
 
@@ -225,8 +226,10 @@ def main(arguments: list[str] | None = None) -> int:
         if out is None:
             sys.stdout.write(text)
             sys.stdout.flush()
-        else:
+        elif options.into or options.out or out.resolve() == CLAIMS_PAGE.resolve():
             replace_file(out.resolve(), partial(write_like, out, text))
+        else:
+            write_output(out, text.encode())
     except ConfigError as error:
         print(f"paper_tables.py: {error}", file=sys.stderr)
         return 2

@@ -21,24 +21,33 @@ from aldsgd.support.installation import folder
 from aldsgd.theory import records
 from experiments.running.command import command
 from experiments.running.options import Parser
+from experiments.shared.outputs import write_output
 from experiments.theory.pages import SCRIPTS
 
 REFERENCE = Path("docs", "theory", "results.md")
 
 
-def update_pages(results: Path, out: Path, *, check: bool) -> int:
-    """Write both pages with the numbers of ``results``, or only compare them. Return the exit code."""
+def update_pages(results: Path, out: Path, *, check: bool, is_named: bool) -> int:
+    """Write both pages with the numbers of ``results``, or only compare them. Return the exit code.
+
+    ``is_named`` says whether the user has named ``out``.
+    """
     if not any(records.described(results, script) for script in SCRIPTS):
         raise ConfigError(f"{results} has no tables of the theory: {records.again('theory_floor', results)}")
     for source, target in (("THEORY.md", out), (REFERENCE, out.parent / REFERENCE)):
         page = (folder() / source).read_text(encoding="utf-8")
         text = paper_tables.renew(page, results).encode()
         try:
-            if not check:
+            if check:
+                if target.read_bytes() != text:
+                    print(f"theory_report.py: {target} is out of date; run python theory_report.py", file=sys.stderr)
+                    return 1
+            elif (is_named and target == out) or target.resolve() == (folder() / source).resolve():
                 replace_file(target, partial(Path.write_bytes, data=text))
-            elif target.read_bytes() != text:
-                print(f"theory_report.py: {target} is out of date; run python theory_report.py", file=sys.stderr)
-                return 1
+            else:
+                write_output(target, text)
+        except ConfigError:
+            raise
         except (OSError, ValueError) as error:  # ValueError: no path at all
             raise ConfigError(f"{target} cannot be used ({getattr(error, 'strerror', error)})") from None
     return 0
@@ -66,7 +75,8 @@ def main(arguments: list[str] | None = None) -> int:
             records.read(results, options.only)
             print(paper_tables.render(f"verdicts:{options.only}", results))
             return 0
-        return update_pages(results, options.out or Path(options.results or "", "THEORY.md"), check=options.check)
+        out = options.out or Path(options.results or "", "THEORY.md")
+        return update_pages(results, out, check=options.check, is_named=options.out is not None)
     except ConfigError as error:
         print(f"theory_report.py: {error}", file=sys.stderr)
         return 2

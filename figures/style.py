@@ -22,12 +22,12 @@ from matplotlib.ticker import LogLocator, MaxNLocator
 from matplotlib.transforms import ScaledTranslation
 
 from aldsgd.records.store import check_folder
-from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
 from experiments.report.latex_tables import figure_caption
 from experiments.shared.forked import run_all
+from experiments.shared.outputs import write_output
 from figures import source_data
 from figures.looks import Look, look, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
@@ -280,28 +280,19 @@ def _render(fig: Figure, suffix: str) -> bytes:
 
 
 def save(fig: Figure, stem: Path) -> list[Path]:
-    """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write the caption and the source data.
+    """Write ``<stem>.pdf``, ``<stem>.png``, the caption and the source data, and return the paths of the images.
 
     The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
     """
     lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
     contents = dict(zip(_LEFT_OUT, run_all([partial(_render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
-    written = [write_file(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
+    written = [write_output(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
     if text := caption_of(fig):
-        write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
-        write_file(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
+        write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
+        write_output(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
     if len(values := source_data.source_table(fig)):
         text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
         table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")
-        write_file(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
+        write_output(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
     return written
-
-
-def write_file(path: Path, content: bytes) -> Path:
-    """Replace a file atomically and return its path. Raises ConfigError if it cannot be written."""
-    try:
-        replace_file(path, lambda temporary: temporary.write_bytes(content))
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be written ({error.strerror}): choose another with --out") from None
-    return path

@@ -111,20 +111,30 @@ def _unscaled(mean: float, std: float, module: nn.Module, inputs: tuple, outputs
     return outputs * std + mean
 
 
+def _describes_models(path: Path) -> bool:
+    """Return whether a file has what ``describe`` returns."""
+    try:
+        return {"model", "task", "shape", "outputs", "vocabulary"} <= json.loads(path.read_bytes()).keys()
+    except (ValueError, AttributeError):
+        return False
+
+
 def save_models(folder: str | Path, described: Mapping, states: Mapping[str | int, Mapping[str, Tensor]]) -> Path:
     """Write models for ``load_model`` and return the folder.
 
     ``states`` maps "averaged" and the numbers of workers to ``state_dict``s. ``described`` comes from ``describe``.
-    Raises ConfigError if the folder cannot be written.
+    Raises ConfigError if the folder cannot be written, or if it has the ``model.json`` of another program.
     """
     folder = user_path(folder)
     with writing(folder, "; name another folder"):
+        if (about := folder / "model.json").is_file() and not _describes_models(about):
+            raise ConfigError(f"{about} belongs to another program, and would be replaced; name another folder")
         folder.mkdir(parents=True, exist_ok=True)
         for which, state in states.items():
             save_state(folder / file_of(which), state)
         if AVERAGED in states:
             text = json.dumps(described, indent=1) + "\n"
-            replace_file(folder / "model.json", lambda path: path.write_text(text, encoding="utf-8"))
+            replace_file(about, lambda path: path.write_text(text, encoding="utf-8"))
     return folder
 
 

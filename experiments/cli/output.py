@@ -9,7 +9,6 @@ from functools import partial
 from importlib import import_module
 from pathlib import Path
 
-from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
 from experiments.report.latex_tables import width_beside
@@ -17,6 +16,7 @@ from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
+from experiments.shared.outputs import is_output, write_output
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
@@ -70,10 +70,9 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
 
 def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
     """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
-    tables = {Path(f"{stem}{suffix}"): f"{text}\n" for suffix, text in texts.items()}
-    write(tables)
+    tables = [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]
     beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".caption.tex", ".source.csv")]
-    return [*figures, *filter(Path.exists, beside), *tables]
+    return [*figures, *filter(is_output, beside), *tables]
 
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
@@ -112,6 +111,6 @@ def write_pending(destination: Destination) -> None:
     except (ConfigError, ImportError) as error:
         if destination.strict:
             raise ConfigError(str(error)) from None
-        print(f"warning: no figure was written: {error}", file=sys.stderr)
+        print(f"warning: some figures and tables were not written: {error}", file=sys.stderr)
     else:
         print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)

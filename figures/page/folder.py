@@ -3,11 +3,14 @@
 import hashlib
 import json
 import sys
+from contextlib import suppress
 from pathlib import Path
+from urllib.parse import quote
 
-from aldsgd.support.errors import ConfigError, amount, plain
-from figures import style
+from aldsgd.support.errors import amount, plain
+from experiments.shared.outputs import LIST_OF_OUTPUTS, write_output
 
+INDEX = "index.html"
 #: The subfolder for the files that only the page refers to.
 ASSETS = "page"
 #: Lists the name and the hash of each file of the page. A file that differs from it is the user's, and is not deleted.
@@ -17,7 +20,8 @@ _MANIFEST = f"{ASSETS}/files.json"
 def _files_in(folder: Path) -> dict[str, Path]:
     """Return the files in the places where a page has any, by their relative paths."""
     paths = [*folder.glob("*"), *(folder / ASSETS).glob("*")]
-    return {path.relative_to(folder).as_posix(): path for path in sorted(paths) if path.is_file()}
+    files = sorted(path for path in paths if path.is_file() and path.name != LIST_OF_OUTPUTS)
+    return {path.relative_to(folder).as_posix(): path for path in files}
 
 
 def _hash(path: Path) -> str:
@@ -25,29 +29,41 @@ def _hash(path: Path) -> str:
 
 
 def _remove_earlier_page(out: Path) -> None:
+    """Delete its unchanged files. One that a viewer holds open stays, and is reported later."""
     try:
         hashes = dict(json.loads((out / _MANIFEST).read_bytes()))
     except (OSError, ValueError, TypeError):
         return
-    try:
-        for name, path in _files_in(out).items():
+    for name, path in _files_in(out).items():
+        with suppress(OSError):
             if name in hashes and hashes[name] == _hash(path):
                 path.unlink()
-    except OSError as error:
-        raise ConfigError(f"the page in {out} cannot be replaced ({error.strerror}): choose another --out") from None
+                (out / _MANIFEST).unlink(missing_ok=True)  # a file that matches it shows that it is ours
 
 
-def replace_page(built: Path, out: Path) -> None:
-    """Delete the files of the page in ``out``, and copy those of the page in ``built`` there."""
+def replace_page(built: Path, out: Path) -> dict[str, Path]:
+    """Replace the page in ``out`` by that in ``built``, and return each file's relative path -> its copy."""
     files = _files_in(built)
+    page = files.pop(INDEX).read_bytes()
     _remove_earlier_page(out)
-    # The manifest comes first, so that the next build also finds the files of an interrupted one.
-    hashes = {name: _hash(path) for name, path in files.items()}
-    style.write_file(out / _MANIFEST, f"{json.dumps(hashes, indent=1)}\n".encode())
-    for name, path in files.items():
-        style.write_file(out / name, path.read_bytes())
-    if others := [name for name in _files_in(out) if name not in (*files, _MANIFEST)]:
+    copies: dict[str, Path] = {}
+    try:
+        for name, path in files.items():
+            copies[name] = write_output(out / name, path.read_bytes())
+            # The copy has another name if a file of the user's is in its place.
+            page = page.replace(_link(name), _link(copies[name].relative_to(out).as_posix()))
+        copies[INDEX] = write_output(out / INDEX, page)
+    finally:  # so that the next build also finds the files of an interrupted one
+        hashes = {path.relative_to(out).as_posix(): _hash(path) for path in copies.values()}
+        manifest = write_output(out / _MANIFEST, f"{json.dumps(hashes, indent=1)}\n".encode())
+    if others := [name for name, path in _files_in(out).items() if path not in (*copies.values(), manifest)]:
         print(
             f"note: beside the page, {out} has {amount(len(others), 'other file')}, such as {plain(others[0])}",
             file=sys.stderr,
         )
+    return copies
+
+
+def _link(name: str) -> bytes:
+    """Return a relative path as the page refers to it."""
+    return f'"./{quote(name)}"'.encode()

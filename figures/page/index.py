@@ -18,12 +18,12 @@ from experiments.report.layouts import join_tables, numbered_title
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.shared.forked import run_all
+from experiments.shared.outputs import write_output
 from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study
-from figures import style
 from figures.common import holds_committed_runs
 from figures.page import explorer
-from figures.page.folder import replace_page
+from figures.page.folder import INDEX, replace_page
 from figures.page.sections import Section, Writer
 from figures.worker_curves import logs_outside_experiments
 
@@ -68,8 +68,8 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     """
     with tempfile.TemporaryDirectory() as folder:
         written = _build(results, Path(folder), width, studies)
-        replace_page(Path(folder), out)
-    return [out / path.name for path in written]
+        copies = replace_page(Path(folder), out)
+    return [copies[path.name] for path in written]
 
 
 def _build(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
@@ -87,7 +87,7 @@ def _build(results: Path, out: Path, width: float, studies: Sequence[Study]) -> 
     texts = {
         "tables.md": join_tables(tables, "markdown"),
         "tables.tex": join_tables(tables, "latex"),
-        "index.html": _render(results, sections, is_ours=is_ours),
+        INDEX: _render(results, sections, is_ours=is_ours),
     }
     figures = [path for section in sections for part in section.parts for path in part.figures]
-    return [*figures, *(style.write_file(out / name, f"{text}\n".encode()) for name, text in texts.items())]
+    return [*figures, *(write_output(out / name, f"{text}\n".encode()) for name, text in texts.items())]

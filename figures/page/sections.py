@@ -19,6 +19,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.effect import effect_name, effect_table, values_text
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
+from experiments.shared.outputs import write_output
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
@@ -124,7 +125,7 @@ class Writer:
         if len(table.workers) > _MOST_WORKER_COLUMNS:
             table = table.without_workers()
         for path, text in zip(files.values(), (to_latex(table, name), to_csv(whole)), strict=True):
-            style.write_file(self.out / path, f"{text}\n".encode())
+            write_output(self.out / path, f"{text}\n".encode())
         return _Part(name, table, command, figures, files, {run.key for results in shown for *_, run in results})
 
     def _table_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
@@ -140,7 +141,7 @@ class Writer:
             style.lay_out(figure, _PHONE_DPI)
             figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
         path = f"{ASSETS}/{results.name}.phone.png"
-        style.write_file(self.out / path, png.getvalue())
+        write_output(self.out / path, png.getvalue())
         return path
 
     def _study_part(self, study: Study, name: str, *, is_first: bool) -> _Part:

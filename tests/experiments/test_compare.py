@@ -231,7 +231,7 @@ def test_the_command_prints_a_table_and_draws(store, tmp_path):
     ended = call(compare, "method=dpsgd,graph=ring", "mine@method=my.module:Mine", "--results", store, "--at", "bytes",
                  "--out", tmp_path)  # fmt: skip
     assert ended.code == 0 and "worst worker, minus D-PSGD" in ended.out and "| mine" in ended.out
-    assert {path.name for path in tmp_path.iterdir()} == {
+    assert {path.name for path in tmp_path.glob("[!.]*")} == {
         "compare.pdf",
         "compare.png",
         "compare.caption.tex",

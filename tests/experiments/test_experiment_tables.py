@@ -150,7 +150,7 @@ def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
         for name in ("convergence", "sensitivity", "baseline_audit"):
             figures.figures_named(smoke, name)[0](smoke, tmp_path / folder)
             (tmp_path / folder / f"{name}.table").write_text(paper_tables.render(name, smoke), encoding="utf-8")
-    assert len(list((tmp_path / "first").iterdir())) == 15  # a PDF, a PNG, two captions and a table of each
+    assert len(list((tmp_path / "first").glob("[!.]*"))) == 15  # a PDF, a PNG, two captions and a table of each
     for path in sorted((tmp_path / "first").iterdir()):
         assert path.read_bytes() == (tmp_path / "second" / path.name).read_bytes(), path.name
 

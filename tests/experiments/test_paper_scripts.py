@@ -77,7 +77,7 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     presets = re.findall(r"^Preset (\w+):", ended.out, re.MULTILINE)
     incomplete = [preset for preset in presets if script.STUDY.load(ROOT / "results", preset).num_missing]
     assert presets and re.findall(r"Not recorded yet at preset (\w+)", ended.out) == incomplete
-    assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt", ".csv"}
+    assert {path.suffix for path in tmp_path.glob("[!.]*")} == {".pdf", ".png", ".tex", ".txt", ".csv"}
     for preset in presets:
         latex = (tmp_path / f"{script.STUDY.output}_{preset}.tex").read_text(encoding="utf-8")
         assert rf"\label{{tab:{script.STUDY.output}}}" in latex

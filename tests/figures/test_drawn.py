@@ -12,6 +12,7 @@ import pytest
 
 import paper_tables
 from aldsgd.records.listings import load_experiment, write_experiment
+from aldsgd.records.runs import visible_files
 from aldsgd.support.errors import ConfigError
 from baselines import discovery as registry
 from baselines.discovery import VARIANTS
@@ -46,7 +47,7 @@ def drawn(store, tmp_path_factory):
 
 
 def contents(folder):
-    return {path.name: path.read_bytes() for path in folder.iterdir()}
+    return {path.name: path.read_bytes() for path in visible_files(folder)}
 
 
 @pytest.mark.long

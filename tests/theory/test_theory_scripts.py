@@ -163,7 +163,7 @@ def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monke
     assert theory_report.main([*arguments, "--check"]) == 2 and "cannot be used" in capsys.readouterr().err
     assert theory_report.main(arguments) == 0
     assert theory_report.main([*arguments, "--check"]) == 0
-    pages = list((tmp_path / "docs" / "theory").iterdir())
+    pages = list((tmp_path / "docs" / "theory").glob("*.md"))
     text = "".join(path.read_text() for path in pages)
     assert text.count("no conclusion may be drawn") == len(SCRIPTS)
     for script in SCRIPTS:
