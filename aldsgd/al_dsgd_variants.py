@@ -19,7 +19,6 @@ class Timed(OnCore):
         "when leaders act: constant (at full strength throughout), rate (in proportion to the learning rate) or "
         "late (only in the second half of training)",
         TIMINGS,
-        recorded=False,
     )
 
     def further(self, setting: Setting) -> dict[str, Any]:

@@ -13,9 +13,7 @@ from aldsgd.method.algorithm import Averaged
 from aldsgd.method.catalogue import Look, Method, Option
 
 WAYS = {"ring": Mean, "server": ServerReduce, "naive": NaiveReduce}
-Way = Annotated[
-    str, Option("the all-reduce algorithm whose communication is counted", choices=tuple(WAYS), recorded=False)
-]
+Way = Annotated[str, Option("the all-reduce algorithm whose communication is counted", choices=tuple(WAYS))]
 
 
 class AllReduce(Averaged):

@@ -23,9 +23,7 @@ from aldsgd.support.errors import ConfigError, checked_choice
 
 FORMS = ("adapt_then_combine", "combine_while_adapt")
 WEIGHTS = ("equal", "metropolis")
-First = Annotated[
-    int, Option("the matching that is used first on a single graph; the authors' code uses 1", recorded=False)
-]
+First = Annotated[int, Option("the matching that is used first on a single graph; the authors' code uses 1")]
 
 
 class DPSGD(Algorithm):

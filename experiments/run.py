@@ -31,10 +31,11 @@ from experiments.cli.sweep_options import accept_several
 from experiments.cli.tuning_options import add_tuning_options, check_without_methods, named_methods
 from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
-from experiments.running.configuration import linked, named_code
+from experiments.running.configuration import linked
 from experiments.running.extending import extended
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
+from experiments.running.record import named_code
 from experiments.running.run_options import run_parser
 from experiments.study.tuning import FINAL_SEEDS
 

@@ -24,7 +24,7 @@ from experiments.report.columns import ENDS, filled
 from experiments.report.paper.main_result import headline_rows
 from experiments.report.runs import experiment
 from experiments.report.selections import baseline_first, distinct, rows_of
-from experiments.running.configuration import graph_of
+from experiments.running.record import graph_of
 from experiments.study.catalogue import load_study
 from experiments.study.fields import Record, condition_of, own_fields
 from experiments.study.listed import results_of

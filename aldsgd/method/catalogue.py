@@ -43,17 +43,15 @@ class Variant(NamedTuple):
 
 
 def option(
-    default, help: str, choices: tuple[str, ...] | str | None = None, recorded=True, more=False,
+    default, help: str, choices: tuple[str, ...] | str | None = None, more=False,
     when: Callable[[Any], bool] | None = None,
 ):  # fmt: skip
     """A field with the sentence that ``--help`` prints for it.
 
-    choices: its values, or "module:NAME" where they stand. more: they are not all that it can have. recorded: False for
-    a method's option that was added after runs had been recorded: at its default it is left out of the record, so that
-    keys stay. Which fields of a run every record holds, ``experiments.running.configuration`` says.
+    choices: its values, or "module:NAME" where they stand. more: they are not all that it can have.
     when: whether it has an effect, of all options of the method; it is left out of the record where it has none.
     """
-    known = {"help": help, "choices": choices, "recorded": recorded, "more": more, "when": when}
+    known = {"help": help, "choices": choices, "more": more, "when": when}
     return field(default=default, metadata=known)
 
 
@@ -70,7 +68,7 @@ def choices_of(metadata: Mapping) -> tuple[str, ...] | None:
 class Option:
     """Makes an argument of a method an option: ``tau: Annotated[int, Option("steps between exchanges")] = 8``.
 
-    help, choices, recorded, when: as of ``option``. check: raises ConfigError for {argument: value} that makes no
+    help, choices, when: as of ``option``. check: raises ConfigError for {argument: value} that makes no
     sense. name: of the option, where runs were recorded under another than the argument's.
     """
 
@@ -78,7 +76,6 @@ class Option:
     check: Callable[[dict[str, Any]], None] | None = None
     choices: tuple[str, ...] | str | None = None
     name: str = ""
-    recorded: bool = True
     when: Callable[[Any], bool] | None = None
 
     def __repr__(self) -> str:  # in ``help(METHOD)``
@@ -135,11 +132,11 @@ class Options:
     """Options of a method; derive from it, each field an ``option``."""
 
     def used(self) -> dict[str, Any]:
-        """The options that have an effect, by name; the others are None in a record."""
+        """The options that have an effect, by name."""
         found = {}
         for f in fields(self):
             value, when = getattr(self, f.name), f.metadata.get("when")
-            if (f.metadata.get("recorded", True) or value != f.default) and (when is None or when(self)):
+            if when is None or when(self):
                 found[f.name] = value
         return found
 
@@ -287,8 +284,7 @@ class Method:
         found = []
         for one in arguments:
             if (told := Option.of(one)) and one.name not in without:
-                default, recorded = defaults.get(one.name, one.default), told.recorded or one.name in defaults
-                made = option(default, told.help, told.choices, recorded, when=told.when)
+                made = option(defaults.get(one.name, one.default), told.help, told.choices, when=told.when)
                 found.append((told.name or one.name, one.annotation.__origin__, made))
         options = make_dataclass("Options", found, bases=(base,), frozen=True)
         more = {"graph": arguments[0].name != "n", "asynchronous": getattr(make, "asynchronous", False)} | more

@@ -1,5 +1,5 @@
-"""The annotations of AL-DSGD's arguments. Each makes its argument an option of the command line, checks its value, and
-decides whether it is part of a run's key."""
+"""The annotations of AL-DSGD's arguments. Each makes its argument an option of the command line, and checks its
+value."""
 
 from typing import Annotated, Any
 
@@ -28,8 +28,8 @@ Order = Annotated[str, Option(_ORDER, choices=("released", "printed"))]
 Scale = Annotated[str, Option(_SCALE, choices=("one", "lr"), when=lambda o: o.order != "released")]
 Period = Annotated[int, Option("number of steps between leader updates, counted within each epoch", checked_counts)]
 Candidates = Annotated[str, Option(_CANDIDATES, choices=("closed", "neighbours"))]
-Judge = Annotated[str, Option("the score by which the best worker is chosen", choices=JUDGES, recorded=False)]
-Selection = Annotated[str, Option("how the leader is selected from the scores", choices=SELECTIONS, recorded=False)]
+Judge = Annotated[str, Option("the score by which the best worker is chosen", choices=JUDGES)]
+Selection = Annotated[str, Option("how the leader is selected from the scores", choices=SELECTIONS)]
 Sharpness = Annotated[float, Option(_SHARPNESS, checked_numbers, when=lambda o: o.selection != "argmin")]
-Shift = Annotated[float, Option(_SHIFT, checked_numbers, recorded=False)]
+Shift = Annotated[float, Option(_SHIFT, checked_numbers)]
 Shared = Annotated[int, Option(_SHARED, checked_counts, when=lambda o: o.judge == "shared")]

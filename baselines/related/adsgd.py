@@ -23,7 +23,7 @@ from aldsgd.method.defaults import set_core, with_default_weights
 
 from ..dpsgd import DPSGD
 
-Queue = Annotated[bool, Option("queue models while a link is busy; with --no-queue they are not sent", recorded=False)]
+Queue = Annotated[bool, Option("queue models while a link is busy; with --no-queue they are not sent")]
 
 
 class ADSGD(AsynchronousGossip):

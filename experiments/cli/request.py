@@ -25,8 +25,9 @@ from experiments.cli.run_lists import (
     plan_command,
     reuses_recorded_runs,
 )
-from experiments.running.configuration import Planned, RunConfig, named_code
+from experiments.running.configuration import Planned, RunConfig
 from experiments.running.options import OWN, Execution, execution
+from experiments.running.record import named_code
 from experiments.study.catalogue import default_folder, has_extended, listed_study, with_extended
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy

@@ -10,9 +10,10 @@ from experiments.cli.run_lists import RunList, asks_for_more_than_logs, complete
 from experiments.cli.showing import announce, show_request
 from experiments.cli.training import check_data_folder, train
 from experiments.running.command import Session
-from experiments.running.configuration import Planned, named_code
+from experiments.running.configuration import Planned
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
+from experiments.running.record import named_code
 from experiments.running.runner import NOTHING_TO_TRAIN
 from experiments.study.listed_study import ListedStudy
 

@@ -1,48 +1,40 @@
-"""A run by name: the configuration that keys the store of runs, and what is built from it. Loads no torch."""
+"""The fields of a run, and the settings, the method and the model that are built from them. Loads no torch."""
 
-import hashlib
-import os
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
-from functools import lru_cache, partial, wraps
+from functools import partial, wraps
 from itertools import chain
-from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from aldsgd.files.data_names import Asked, files_hash, own_data, table_parts
-from aldsgd.graphs import Topology, parse
+from aldsgd.files.data_names import Asked
 from aldsgd.graphs.links import LINKS, Link
-from aldsgd.method.algorithm import set_same_start
+from aldsgd.method.algorithm import Algorithm, set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
-from aldsgd.records.keys import key
-from aldsgd.records.runs import Run
 from aldsgd.support import choices
-from aldsgd.support.as_python import digest, tuples
+from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.paths import PATH_PREFIXES, user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
+from experiments.running.record import COMMON_OPTIONS, Recordable, edges_of, field_defaults
+
+if TYPE_CHECKING:
+    from torch import nn
+
+    from aldsgd.data.datasets import Data
+    from aldsgd.training.settings import Settings
 
 ROTATIONS = ("uniform", "released")
-#: What every record holds, since the keys of the first runs need it; whatever is not here is recorded where it differs
-#: from its default.
-HELD = frozenset(
-    "epochs batch lr weight_decay lr_drops seed start split dirichlet_alpha min_shard augment batchnorm bn_images "
-    "eval_every precision compute_seconds dataset model train_images test_images workers graph graphs graph_order "
-    "disconnected method latency bandwidth".split()
-)
-#: Method options that every record holds, None where they have no effect; others only stand where they do.
-ALWAYS = ("core", "budget", "weights", "c1", "c2", "p1", "p2", "order", "force_scale", "period", "candidates")
 
 
 @dataclass(frozen=True)
-class RunConfig(TrainingOptions):
-    """Everything that fixes the numbers of one run; clocks, threads and hosting are not among it.
+class RunConfig(TrainingOptions, Recordable):
+    """Everything that determines the numbers of one run. ``record.py`` turns it into a key.
 
-    options: of the method and of the core that it wraps, by name; those left out have their defaults.
-    edits: of the built-in code, as from ``aldsgd.tracking.certified``. Without any, this is a run of the unedited code,
-    whatever the checkout holds; ``experiments.running.versions.present`` gives the run of the code as it is now.
-    full_paths: whether the record holds absolute paths, as it did up to version 0.8, instead of the files' names.
+    Attributes:
+        options: The options of the method and of those that it wraps. The others have their defaults.
+        edits: The edits of this project's code, as "FILE:HASH". Without any, this is a run of the unedited code,
+            whatever the checkout holds. ``versions/present.py`` gives the run of the code as it is now.
+        full_paths: Whether the record holds absolute paths, as it did up to version 0.8, instead of the files' names.
     """
 
     dataset: str = option(
@@ -140,15 +132,15 @@ class RunConfig(TrainingOptions):
     is_recorded = False
 
     def __getattr__(self, name: str) -> Any:
-        """An option of the method, or of one inside it; of some that it lacks, the default."""
-        if name not in ALWAYS:
+        """Return one of ``COMMON_OPTIONS``: that of the method or of one that it wraps, or else its default."""
+        if name not in COMMON_OPTIONS:
             raise AttributeError(f"a run has no {name!r}")
         inside = (getattr(chosen, name) for _, chosen in self.parts if hasattr(chosen, name))
         defaults = (entry.defaults[name] for entry in registry.METHODS.of_paper.values() if name in entry.defaults)
         return next(chain(inside, defaults))
 
-    def but(self, **changes) -> "RunConfig":
-        """The same run with other fields or options of its method. Raises ConfigError for a name that is neither."""
+    def but(self, **changes: Any) -> "RunConfig":
+        """Return a copy with other fields or options of its method. Raises ConfigError for a name that is neither."""
         own = {name: changes.pop(name) for name in list(changes) if name in DEFAULTS}
         if unknown := _unknown_options(changes, own.get("method", self.method)):
             name, method = sorted(unknown)[0], own.get("method", self.method)
@@ -160,7 +152,7 @@ class RunConfig(TrainingOptions):
 
     @property
     def parts(self) -> list[tuple[Method, Options]]:
-        """The method, and those that it wraps if it does, from the outermost on, each with its options.
+        """The method and those that it wraps, from the outermost on, each with its options.
 
         Raises ConfigError for an unknown method or core.
         """
@@ -173,7 +165,7 @@ class RunConfig(TrainingOptions):
 
     @property
     def asked(self) -> Asked:
-        """What is said of a table that can be read in two ways."""
+        """The user's choices for a table that can be read in two ways."""
         return Asked(self.decimal, self.day_first, self.sheet, self.no_header)
 
     @property
@@ -183,13 +175,13 @@ class RunConfig(TrainingOptions):
 
     @property
     def names(self) -> tuple[str, ...]:
-        """Names of the workers, where these say who has which value of a column."""
+        """The workers' names in the graph's file, if a table is split by the column that holds these names."""
         named = self.split.startswith(choices.BY_COLUMN) and self.uses_graph and self.graph.startswith("file:")
         return edges_of(self.graph, self.workers)[1] if named else ()
 
     @property
     def unused(self) -> dict[str, str]:
-        """Fields that have no effect -> what they would need."""
+        """Each field that has no effect, with the option that it needs."""
         found = {} if self.noisy_workers else {"label_noise": "--noisy-workers"}
         found |= {} if self.label_noise else {"noisy_workers": "--label-noise"}
         of_tables = ("task", *vars(self.asked))
@@ -211,7 +203,7 @@ class RunConfig(TrainingOptions):
 
     @property
     def unreached(self) -> dict[str, float]:
-        """Options of what happens in the course of a run -> the last epoch that they name, where it ends before."""
+        """Each option that names an epoch which the run does not reach, with that epoch."""
         from aldsgd.network.clocks import Clock
 
         own = [(name, getattr(chosen, name, 0)) for _, chosen in self.parts for name in ("start_epoch", "post_epoch")]
@@ -220,105 +212,11 @@ class RunConfig(TrainingOptions):
 
     @property
     def in_virtual_time(self) -> bool:
-        """Whether it trains in virtual time."""
+        """Whether the run trains in virtual time."""
         return self.virtual or self.parts[0][0].asynchronous and not self.real
 
-    def record(self) -> dict:
-        """The configuration as a flat dictionary that JSON can hold; equal runs have equal records.
-
-        A field that has no effect is None or has its default; what a name stands for (a file of edges, a text, a source
-        file) is in it as a hash. Raises ConfigError where a name stands for nothing.
-        """
-        if "held_record" in vars(self):
-            return dict(vars(self)["held_record"])
-        found = {name: getattr(self, name) for name in NAMES} | {name: DEFAULTS[name] for name in self.unused}
-        found = {name: value for name, value in found.items() if name in HELD or value != DEFAULTS[name]}
-        found |= dict.fromkeys(ALWAYS)
-        for _, chosen in self.parts:
-            found |= chosen.used()
-        if not self.uses_graph:
-            found["graph"] = None
-        if found.pop("edits", None) and (edits := self._relevant_edits()):
-            found["edits"] = edits
-        if not self.full_paths:
-            found |= {name: short for name, short in self.paths_as_names().items() if found.get(name)}
-        found |= self.contents()
-        if self.is_held:  # then it cannot change, and planning thousands of runs asks for it again and again
-            vars(self)["held_record"] = dict(found)
-        return found
-
-    @property
-    def edited_files(self) -> list[str]:
-        """The edited files of this project that matter for the run."""
-        return [edit.partition(":")[0] for edit in self._relevant_edits()] if self.edits else []
-
-    def _relevant_edits(self) -> tuple[str, ...]:
-        from experiments.running.versions.edits import relevant_edits
-
-        return relevant_edits(
-            self.edits,
-            tuple(entry.name for entry, _ in self.parts) if self.method in registry.METHODS else (self.method,),
-            reads_files=self.dataset != "digits",
-            is_asynchronous=self.virtual or self.parts[0][0].asynchronous,
-        )
-
-    def paths_as_names(self) -> dict[str, str]:
-        """Return the fields and options that hold an absolute path, each with only the file's name in its place."""
-        found = {}
-        for name in ("dataset", "graph", "times", "init"):  # the record has the hash of what these files hold
-            if isinstance(value := getattr(self, name), str) and (short := _without_folder(value)) != value:
-                found[name] = short
-        for name, value in self.options.items():
-            if isinstance(value, str) and os.path.isabs(value):
-                found[name] = f"{Path(value).name} ({digest(value)[:8]})"
-        return found
-
-    @property
-    def is_held(self) -> bool:
-        return "held" in vars(self)
-
-    def hold(self) -> None:
-        """Keep its key from now on, whatever becomes of the files that names stand for; a copy (``but()``) does not."""
-        vars(self)["held"] = self.contents()
-
-    @property
-    def data_content(self) -> str | None:
-        """Hash of the files that its data are read from, None where their name fixes them."""
-        if self.is_held:
-            return vars(self)["held"].get("data_content")
-        if self.dataset.startswith("text:"):
-            return file_hash(self.dataset.removeprefix("text:"))
-        return files_hash(self.dataset) if own_data(self.dataset) else None
-
-    def contents(self) -> dict[str, str]:
-        """Hashes of what names stand for, where a name alone does not fix it."""
-        if self.is_held:
-            return vars(self)["held"]
-        found = {}
-        if self.uses_graph and self.graph.startswith("file:"):
-            found["graph_content"], _ = edges_of(self.graph, self.workers)
-            # Runs recorded before sites found their workers by name had them in this order.
-            if [*self.names] != sorted(self.names):
-                found["names_content"] = digest(repr(self.names))
-        if content := self.data_content:
-            found["data_content"] = content
-        if self.in_virtual_time and self.times.startswith("trace:"):
-            found["times_content"] = file_hash(self.times.removeprefix("trace:"))
-        if self.init is not None:
-            found["init_content"] = file_hash(self.init)
-        for kind, name in named_code(vars(self)).items():
-            from experiments.running.versions.users_code import code_of, use_of
-
-            found[f"{kind}_source"] = code_of(name).key_hash(use_of(kind, vars(self)))
-        return found
-
-    @property
-    def key(self) -> str:
-        """Under which the store keeps it."""
-        return key(self.record())
-
-    def build(self, data) -> Callable:
-        """What makes one worker's initial model for ``data``."""
+    def build(self, data: "Data") -> "Callable[[], nn.Module]":
+        """Return the function that creates one worker's initial model for ``data``."""
         from aldsgd.data.heterogeneity import scaled
         from aldsgd.tracking.users_modules import imported
         from aldsgd.workers import models
@@ -335,11 +233,10 @@ class RunConfig(TrainingOptions):
             build = saving.frozen(build, self.freeze)
         return scaled(build) if self.start_scaled else build
 
-    def taught(self, data):
-        """``data`` with the wrong labels of noisy workers; those of faulty ones are made where they train
-        (``aldsgd.network.faults.taught``).
+    def with_label_noise(self, data: "Data") -> "Data":
+        """Return ``data`` with the wrong labels of the noisy workers.
 
-        Raises ConfigError for a share outside 0..1, more noisy workers than workers, or shards made from labels.
+        Raises ConfigError for a fraction outside 0..1, more noisy workers than workers, or a split by labels.
         """
         if not (self.label_noise and self.noisy_workers):
             return data
@@ -350,8 +247,8 @@ class RunConfig(TrainingOptions):
             raise ConfigError(f"label noise would change the {self.split} split itself: use iid or unequal shards")
         return label_noise(data, shards_of(data, self.workers, self), self.noisy_workers, self.label_noise, self.seed)
 
-    def settings(self, device: str = "cpu", engine: str = "auto"):
-        """What the trainer needs of it. Raises ConfigError for a value that makes no sense."""
+    def settings(self, device: str = "cpu", engine: str = "auto") -> "Settings":
+        """Return the settings of the trainer. Raises ConfigError for an invalid value."""
         from aldsgd.network.clocks import Clock
         from aldsgd.training.settings import Settings
 
@@ -363,9 +260,9 @@ class RunConfig(TrainingOptions):
             clock = Clock(**{name: getattr(self, name) for name in used})
         return Settings(**values, link=Link(self.latency, self.bandwidth), clock=clock, device=device, engine=engine)
 
-    def algorithm(self, steps_per_epoch: int):
-        """The method, on its graphs. Raises ConfigError as graphs, weights and methods do."""
-        made = None
+    def algorithm(self, steps_per_epoch: int) -> Algorithm:
+        """Build the method on its graphs. Raises ConfigError for an invalid graph or option."""
+        made: Any = None
         for entry, chosen in reversed(self.parts):
             setting = Setting(
                 self.workers,
@@ -376,7 +273,7 @@ class RunConfig(TrainingOptions):
                 self.graph_order,
                 self.disconnected,
                 self.epochs,
-                core=lambda core=made: core,
+                core=lambda core=made: core,  # type: ignore[misc]
                 rate=lambda: self.rate(steps_per_epoch),
             )
             made = entry.build(chosen, setting)
@@ -384,42 +281,42 @@ class RunConfig(TrainingOptions):
         return made
 
     def rate(self, steps_per_epoch: int) -> Callable[[int], float]:
-        """Step -> learning rate as a share of ``lr``."""
+        """Return the function that gives a step's learning rate as a fraction of ``lr``."""
         from aldsgd.workers.optimizer import factor
 
         return partial(factor, self.settings(), steps_per_epoch)
 
 
-def _by_option(made: Callable) -> Callable:
-    """The constructor with options of methods among its keywords: ``RunConfig(core="matcha")``."""
+def _accept_options(constructor: Callable[..., None]) -> Callable[..., None]:
+    """Let the constructor take a method's options as keywords, as in ``RunConfig(core="matcha")``."""
 
-    @wraps(made)
-    def called(self, *values, options: Mapping[str, Any] | None = None, **named) -> None:
+    @wraps(constructor)
+    def construct(self: RunConfig, *values: Any, options: Mapping[str, Any] | None = None, **named: Any) -> None:
         own = {name: named.pop(name) for name in list(named) if name not in DEFAULTS}
-        made(self, *values, **named, options={**(options or {}), **own})
+        constructor(self, *values, **named, options={**(options or {}), **own})
         if own and (unknown := _unknown_options(own, self.method)):
             raise TypeError(f"{sorted(unknown)[0]!r} is neither a field of a run nor an option of method {self.method}")
 
-    return called
+    return construct
 
 
-RunConfig.__init__ = _by_option(RunConfig.__init__)
+RunConfig.__init__ = _accept_options(RunConfig.__init__)  # type: ignore[method-assign]
 #: One run of a command: the label of its curve or table row, its seed, and its configuration.
 Planned = tuple[str, int, RunConfig]
 
 
 def linked(config: RunConfig, link: str | None) -> RunConfig:
-    """The configuration with a modelled link by name, where one is given."""
+    """Return the configuration with the latency and the bandwidth of a named link, if one is given."""
     return config.but(**asdict(LINKS[link])) if link else config
 
 
-NAMES = tuple(f.name for f in fields(RunConfig) if f.name not in ("options", "full_paths"))
-DEFAULTS = {f.name: f.default for f in fields(RunConfig) if f.name != "options"}
+NAMES = tuple(field_defaults(RunConfig))
+DEFAULTS: dict[str, Any] = {f.name: f.default for f in fields(RunConfig) if f.name != "options"}
 _PAPER_OPTIONS = registry.options_of(registry.METHODS.of_paper)
 
 
 def option_names(method: str) -> set[str]:
-    """Options of every known method, and of a user's own."""
+    """Return the names of the options of all built-in methods, and of this one."""
     return registry.options_of(registry.METHODS).union(registry.method(method).defaults)
 
 
@@ -429,14 +326,8 @@ def _unknown_options(names: Iterable[str], method: str) -> set[str]:
     return others and others - option_names(method)
 
 
-def named_code(record: Mapping) -> dict[str, str]:
-    """Return those of a configuration's "method", "model" and "data" that are given as "module:NAME"."""
-    names = {"method": record.get("method"), "model": record.get("model"), "data": record.get("dataset")}
-    return {kind: name for kind, name in names.items() if isinstance(name, str) and ":" in name and not own_data(name)}
-
-
 def from_record(record: Mapping) -> RunConfig:
-    """The configuration that a record describes; fields that had no effect have their defaults.
+    """Return the configuration that a record describes. Fields that had no effect have their defaults.
 
     This imports nothing. Using the result, even for its key, imports the modules in ``named_code(record)``.
     """
@@ -445,45 +336,3 @@ def from_record(record: Mapping) -> RunConfig:
     options = {name: given[name] for name in given if name not in NAMES and not name.endswith(("_content", "_source"))}
     config = RunConfig(**known, options=options)
     return replace(config, full_paths=True) if config.paths_as_names() else config
-
-
-def _without_folder(value: str) -> str:
-    """Turn "table:/home/me/sales.csv,sold" into "table:sales.csv,sold". A relative path stays as it is."""
-    prefix = next(filter(value.startswith, PATH_PREFIXES), "")
-    if not os.path.isabs(rest := value.removeprefix(prefix)):
-        return value
-    path = table_parts(rest)[0] if prefix == "table:" else rest
-    return prefix + Path(path).name + rest.removeprefix(path)
-
-
-def file_hash(path: str) -> str:
-    """SHA-256, shortened, of a file's bytes. Raises ConfigError where it cannot be read."""
-    try:
-        with open(user_path(path), "rb") as file:
-            return hashlib.file_digest(file, "sha256").hexdigest()[:16]
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be read ({error.strerror}); name another file") from None
-
-
-def graph_of(run: Run) -> Topology:
-    """The graph that a recorded run began with. Raises ConfigError for a schedule, which has none, and where neither
-    the record nor a file holds it."""
-    graph, workers, content = run.config["graph"], run.config["workers"], run.config.get("graph_content")
-    if matchings := run.meta.get("extra", {}).get("matchings"):
-        return Topology(workers, tuples(matchings), name=graph)
-    if content is not None and edges_of(graph, workers)[0] != content:
-        raise ConfigError(f"{graph} has different edges than when the run was made: restore the original file")
-    return parse(graph, workers)
-
-
-def edges_of(graph: str, workers: int) -> tuple[str, tuple[str, ...]]:
-    """SHA-256, shortened, of the matchings that a file of edges gives, and the names of its workers."""
-    path = user_path(graph.removeprefix("file:"))
-    state = path.stat() if path.is_file() else None
-    return _edges_of(graph, workers, (state.st_mtime_ns, state.st_size) if state else None)
-
-
-@lru_cache(maxsize=256)
-def _edges_of(graph: str, workers: int, _state) -> tuple[str, tuple[str, ...]]:
-    found = parse(graph, workers)
-    return digest(repr(found.matchings)), found.workers

@@ -59,7 +59,7 @@ def build_parts(config: RunConfig, execution: Execution) -> tuple[Callable, Data
     for name, value in (("workers", worker_count(config.workers)), ("samples in a batch", config.batch)):
         if value > samples:
             raise ConfigError(f"{value} {name} but only {samples} training samples; use fewer")
-    data = config.taught(data)
+    data = config.with_label_noise(data)
     # A custom method may draw random numbers, and must get the same ones when the run resumes.
     with of_the_user(f"--method {config.method} cannot be made"), drawing("own method", config.seed):
         algorithm = config.algorithm(steps_per_epoch(samples, config.workers, config.batch))

@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.users_modules import imported, of_the_user
-from experiments.running.configuration import RunConfig, named_code
+from experiments.running.configuration import RunConfig
 from experiments.running.first_exchange import costs_after, has_outer_step_from_one_model, overcharged
 from experiments.running.model_builders import gets_data_by_position
+from experiments.running.record import named_code
 
 if TYPE_CHECKING:
     from experiments.running.options import Execution

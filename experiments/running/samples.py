@@ -19,8 +19,9 @@ from aldsgd.tracking.opened_files import command_number
 from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.resuming.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
-from experiments.running.configuration import RunConfig, from_record, named_code
+from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
+from experiments.running.record import named_code
 from experiments.running.versions.users_code import code_of
 
 #: By which a module of the user's begins random numbers itself.
@@ -82,7 +83,7 @@ def content(config: RunConfig, execution: Execution) -> str | None:
     place = (samples_key(config, execution), all(noise[-2:]) and noise, flipped[-1] and flipped)
     if place not in _CONTENTS:
         try:
-            data = config.taught(samples_of(config, replace(execution, download=False)))
+            data = config.with_label_noise(samples_of(config, replace(execution, download=False)))
             _CONTENTS[place] = content_hash(taught(data, config.workers, config.settings(), config.names))
         except ConfigError:
             _CONTENTS[place] = None

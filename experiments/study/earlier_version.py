@@ -7,7 +7,7 @@ from typing import Any
 
 from aldsgd.records.keys import key
 from aldsgd.records.store import RunStore
-from experiments.running.configuration import named_code
+from experiments.running.record import named_code
 from experiments.shared.trials import Trial
 from experiments.study.lookup import load_rows
 from experiments.study.results import Results

@@ -5,7 +5,8 @@ from typing import Any
 
 from aldsgd.method.catalogue import Method, Options
 from aldsgd.support.as_python import tuples
-from experiments.running.configuration import ALWAYS, NAMES, RunConfig
+from experiments.running.configuration import NAMES, RunConfig
+from experiments.running.record import COMMON_OPTIONS
 from experiments.shared.trials import Trial
 from experiments.study.results import Results
 
@@ -24,7 +25,7 @@ class RecordedConfig(RunConfig):
         vars(self).update(_record=dict(record))
 
     def __getattr__(self, name: str) -> Any:
-        if name not in ALWAYS:
+        if name not in COMMON_OPTIONS:
             raise AttributeError(f"a run has no {name!r}")
         return self.options.get(name)
 

@@ -14,7 +14,8 @@ from aldsgd.support.errors import ConfigError
 from baselines import discovery as registry
 from baselines.discovery import from_class
 from experiments.report.inventory import in_python
-from experiments.running.configuration import ALWAYS, NAMES, RunConfig, from_record, option_names
+from experiments.running.configuration import NAMES, RunConfig, from_record, option_names
+from experiments.running.record import COMMON_OPTIONS
 from experiments.running.run_options import configuration, run_parser
 from experiments.running.versions.users_code import code_of
 from experiments.shared.scales import EVERY
@@ -73,7 +74,7 @@ def test_records_come_back_as_configurations():
             **variant.changes
         )
         record = config.record()
-        assert from_record(record).record() == record and set(ALWAYS) <= set(record)
+        assert from_record(record).record() == record and set(COMMON_OPTIONS) <= set(record)
 
 
 def slow(arguments: str, workers: str = "n") -> str:

@@ -186,7 +186,7 @@ def test_label_noise_is_wrong_where_it_should_be():
     assert noisy[2] < noisy[4]
     config = RunConfig(train_images=400, split="dirichlet", dirichlet_alpha=1.0, label_noise=0.6, noisy_workers=2)
     with pytest.raises(ConfigError, match="change the dirichlet split"):
-        config.taught(data)
+        config.with_label_noise(data)
     with pytest.raises(ConfigError, match="0 to 8"):
         label_noise(data, shards, 9, 0.6, 3)
     with pytest.raises(ConfigError, match="share"):

@@ -26,7 +26,8 @@ from aldsgd.theory.leaders import dpsgd_schedule
 from aldsgd.theory.orders import CORE, led_rate
 from aldsgd.training.samples import Samples
 from experiments import run
-from experiments.running.configuration import RunConfig, graph_of
+from experiments.running.configuration import RunConfig
+from experiments.running.record import graph_of
 from tests.files.test_graph_input import WORDS, shortened
 from tests.graphs.test_graphs import assert_matchings
 from tests.helpers.calling import SHORT, call

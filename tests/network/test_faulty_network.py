@@ -325,7 +325,7 @@ def test_a_run_with_faults_goes_on_from_a_checkpoint_as_if_nothing_had_happened(
     data = load("digits").subset(256, 32)
 
     def trainer():
-        return Trainer(config.algorithm(2), config.build(data), config.taught(data), config.settings())
+        return Trainer(config.algorithm(2), config.build(data), config.with_label_noise(data), config.settings())
 
     def stop(rows):
         if rows[-1]["epoch"] == 3:

@@ -20,8 +20,9 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.certified import edits
 from aldsgd.tracking.opened_files import INPUTS_FILE
 from baselines import discovery
-from experiments.running.configuration import NAMES, RunConfig, named_code
+from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.options import Execution
+from experiments.running.record import named_code
 from experiments.running.versions.edits import file_of, relevant_edits
 from experiments.running.versions.matching import Stored, Version, kinds_of, version_of
 from experiments.running.versions.users_code import code_of_edits, code_on_disk, file_options

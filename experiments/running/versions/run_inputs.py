@@ -8,8 +8,9 @@ from aldsgd.records.inputs import Inputs, is_file
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.tracking.opened_files import INPUTS_FILE
-from experiments.running.configuration import RunConfig, named_code
+from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
+from experiments.running.record import named_code
 from experiments.running.versions.matching import kinds_of, version_of
 
 

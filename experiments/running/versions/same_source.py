@@ -5,7 +5,8 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from aldsgd.tracking.source_digests import source_digests
-from experiments.running.configuration import RunConfig, named_code
+from experiments.running.configuration import RunConfig
+from experiments.running.record import named_code
 from experiments.running.versions.matching import version_of
 from experiments.running.versions.users_code import code_of, use_of
 

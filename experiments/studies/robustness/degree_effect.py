@@ -21,7 +21,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from experiments.report.cells import Cell, Estimate, plus_minus, scaled
 from experiments.report.columns import Column, Line, by_label
-from experiments.running.configuration import graph_of
+from experiments.running.record import graph_of
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, Entry
 from experiments.shared.setups.paper import cell
