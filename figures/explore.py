@@ -1,7 +1,6 @@
 """What the notebook ``explore.ipynb`` shows of a folder of runs: which there are, and pictures (PNG) of those that were
 made under one condition."""
 
-import io
 import os
 from collections.abc import Iterable, Mapping
 from pathlib import Path
@@ -19,6 +18,7 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.inline_figure import as_png
 from experiments.report.cells import Unit
 from experiments.report.columns import ENDS, filled
 from experiments.report.paper.main_result import headline_rows
@@ -67,13 +67,6 @@ def headline_runs(root: Path) -> Results:
     return results_of((row.label, seed, run) for row in rows for seed, run in row.runs.items())
 
 
-def as_png(figure: Figure) -> bytes:
-    """Return a figure as a notebook shows it."""
-    image = io.BytesIO()
-    figure.savefig(image, dpi=110)
-    return image.getvalue()
-
-
 def unlisted(runs: Iterable[Run]) -> list[Results]:
     """Runs that no experiment lists, under the label of their method and what tells it from others of that label; those
     that differ in their learning rate alone stand beside each other."""
@@ -93,10 +86,16 @@ def by_condition(conditions: list[Results]) -> Choice:
     fields = dict.fromkeys(name for config in configs for name in config if name not in alike)
     differing = [name for name in fields if len({str(config.get(name)) for config in configs}) > 1]
     for number, (own, config) in enumerate(zip(conditions, configs, strict=True)):
-        told = ", ".join(describe_field(config, name) for name in differing if name in config)
+        told = ", ".join(describe_shared(own, config, name) for name in differing if name in config)
         name = own.rows[0].comparison or told or "all runs"
         found[f"{name} ({number + 1})" if name in found else name] = own
     return found
+
+
+def describe_shared(runs: Results, config: Record, name: str) -> str:
+    """Return a field for the name of a condition. It has a value only if all runs that have the field agree on it."""
+    is_shared = all(value in (None, config[name]) for value in runs.field(name))
+    return describe_field(config, name) if is_shared else f"several values of {name}"
 
 
 def by_method(runs: Results) -> dict[str, Results]:

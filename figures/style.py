@@ -23,6 +23,7 @@ from matplotlib.transforms import ScaledTranslation
 
 from aldsgd.records.store import check_folder
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.inline_figure import InlineFigure
 from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
 from experiments.report.latex_tables import figure_caption
@@ -47,7 +48,7 @@ ASIDE = "0.8"
 
 def empty(height: float) -> Figure:
     """A figure (inches high) without panels that arranges itself."""
-    fig = Figure(figsize=figure_size(height), layout="constrained")
+    fig = InlineFigure(figsize=figure_size(height), layout="constrained")
     FigureCanvasAgg(fig)
     return fig
 

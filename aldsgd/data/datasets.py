@@ -150,7 +150,7 @@ class Data:
                 raise ConfigError(f"a limit of {limit} {part} images leaves nothing: use 1 or more, or none")
             if limit is None or limit >= len(labels):
                 continue
-            keep = self._balanced(labels, limit, seed)
+            keep = self._choose(labels, limit, seed)
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
         return replace(self, **chosen, origin=after(self.origin, Data.subset, train_limit, test_limit, seed))
@@ -158,16 +158,17 @@ class Data:
     def held_out(self, count: int) -> "Data":
         """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
 
-        Use it to tune hyperparameters without looking at the test set. The choice is fixed and spread evenly over the
-        classes. In your own data, copies of its samples leave the training set too. Raises ConfigError if either part
-        would be empty.
+        Use it to tune hyperparameters without looking at the test set. The choice is fixed. In your own data, it keeps
+        the proportions of the classes, and copies of its samples leave the training set too. In a built-in data set, it
+        is spread evenly over the classes. Raises ConfigError if either part would be empty.
         """
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):
             raise ConfigError(
                 f"{count} of {len(labels)} training samples cannot be held out; hold out fewer, but at least 1"
             )
-        held = unused = self._balanced(labels, count)
+        is_built_in = self.origin is not None or self.name == "digits"
+        held = unused = self._choose(labels, count, proportional=not is_built_in)
         if self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
             inputs = self.train_inputs.cpu()
             inputs = inputs.float() if inputs.dtype == torch.bfloat16 else inputs  # which NumPy lacks
@@ -184,11 +185,12 @@ class Data:
             origin=after(self.origin, Data.held_out, count),
         )
 
-    def _balanced(self, targets: Tensor, count: int, seed: int | None = None) -> Tensor:
-        """Which samples (N,) bool are among ``count``: first one of each class, then a second of each, and so on.
-        Where targets are no classes, all are of one."""
+    def _choose(self, targets: Tensor, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
+        """Return a mask (N,) of ``count`` samples: equally many of each class, or the same share of each."""
         classes = targets.cpu().numpy() if self.task == "classification" else np.zeros(len(targets), dtype=np.int64)
         turn = turns(classes, rng("fixed choice", FIXED_SEED) if seed is None else rng("subset", seed))
+        if proportional:
+            turn = (turn + 0.5) / np.bincount(classes)[classes]
         chosen = np.zeros(len(classes), dtype=bool)
         chosen[np.lexsort((classes, turn))[:count]] = True
         return torch.from_numpy(chosen).to(targets.device)

@@ -15,6 +15,7 @@ from aldsgd.workers.virtual_workers import Workers, initial_model
 
 if TYPE_CHECKING:
     import pandas as pd
+    from matplotlib.figure import Figure
 
     from aldsgd.records.runs import Run
 
@@ -84,6 +85,30 @@ class Result:
             return package("pandas", "a frame of runs").DataFrame(self.rows).astype({"worker": "Int64"})
         run = self._as_run(None)
         return tidy_frame([(run.meta["extra"]["label"], run)])
+
+    def plot(self) -> "Figure":
+        """Draw the test metric and the training loss against the epochs. A notebook displays the returned figure.
+
+        Single workers are grey. Raises ConfigError on a rank that does not have the log.
+        """
+        from aldsgd.support.inline_figure import InlineFigure
+
+        log, metric = self.frame, metric_of(self.final)
+        summary, workers = log[log["worker"].isna()], log[log["worker"] < self.workers.n]
+        scale, unit = (100, " (%)") if metric == "accuracy" else (1, "")
+        figure = InlineFigure(figsize=(7, 2.8), layout="constrained")
+        of_metric, of_loss = figure.subplots(1, 2, sharex=True)
+        for _, worker in workers.groupby("worker"):
+            of_metric.plot(worker["epoch"], scale * worker[f"test_{metric}"], ".-", color="0.8", linewidth=0.8)
+            of_loss.plot(worker["epoch"], worker["train_loss"], ".-", color="0.8", linewidth=0.8)
+        for which, name in TESTED.items():
+            of_metric.plot(summary["epoch"], scale * summary[f"{which}_{metric}"], ".-", label=name)
+        of_loss.plot(summary["epoch"], summary["train_loss"], ".-", color=of_metric.lines[-2].get_color())
+        of_metric.set(xlabel="epoch", ylabel=f"test {metric}{unit}")
+        of_loss.set(xlabel="epoch", ylabel="training loss")
+        of_loss.locator_params(axis="x", integer=True, min_n_ticks=1)
+        figure.legend(loc="outside lower center", ncols=len(TESTED), frameon=False)
+        return figure
 
     def save_run(self, folder: str | Path = "my_results", *, name: str | None = None) -> Path:
         """Store the log in a results folder, where ``compare`` and the page treat it like any run. Return its CSV.

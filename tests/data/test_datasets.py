@@ -181,6 +181,16 @@ def test_copies_of_validation_samples_leave_the_training_set():
     assert len(data.test_inputs) == 10 and held.isdisjoint(trained) and len(held | trained) == 30
 
 
+@pytest.mark.parametrize("sizes", [(960, 40), (700, 200, 90, 10), (999, 1), (500, 500)])
+def test_validation_samples_of_own_data_keep_the_class_proportions(sizes):
+    labels = np.random.default_rng(0).permutation(np.repeat(np.arange(len(sizes)), sizes))
+    inputs = np.random.default_rng(1).normal(size=(1000, 2))
+    data = Data.from_arrays(inputs, labels, inputs[:2] + 9, labels[:2]).held_out(100)
+    held = np.bincount(data.test_targets, minlength=len(sizes))
+    assert held.tolist() == [round(size / 10) for size in sizes]
+    assert (np.bincount(data.train_targets) + held).tolist() == list(sizes)
+
+
 def test_rows_for_both_training_and_test_are_refused(recwarn):
     whole, labels = pd.DataFrame({"a": np.arange(10) / 8}), np.arange(10) % 2
     for test in (whole[6:], whole[6:].reset_index(drop=True)):

@@ -17,8 +17,10 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments import run
 from experiments.report.runs import Experiment
+from experiments.running.configuration import RunConfig
 from figures import explore, style
 from tests.helpers.calling import SHORT, call
+from tests.helpers.made_up_runs import write_run
 
 pytestmark = pytest.mark.long
 
@@ -97,6 +99,12 @@ def test_conditions_stand_apart_and_labels_leave_out_what_all_share():
     assert [*explore.by_method(skew["Dirichlet 1, 53.8 %"])][:3] == ["D-PSGD", "AL-DSGD on D-PSGD", "all-reduce"]
     rotating = explore.by_condition(Experiment(ROOT / "results", "non_iid").conditions)
     assert [*rotating] == ["dirichlet_alpha 10.0", "dirichlet_alpha 1.0", "dirichlet_alpha 0.1"]
+
+
+def test_a_condition_is_named_only_after_values_that_all_its_runs_have(tmp_path):
+    for changes in ({"method": "dpsgd"}, {"lr": 0.8}, {"lr": 0.1, "validation": 144}):
+        write_run(tmp_path, RunConfig(epochs=4, **changes), [0.5] * 8)
+    assert {*explore.stored(tmp_path)[explore.OWN]} == {"several values of lr", "lr 0.1, validation 144"}
 
 
 def test_it_is_committed_with_what_the_committed_runs_show():

@@ -66,7 +66,7 @@ MEMBERS = {
     "Algorithm": "step begin update",
     "Data": "from_arrays from_dataset shape to subset held_out",
     "DecentralizedOptimizer": "step observe averaged evaluate state_dict load_state_dict",
-    "Result": "final frame averaged_model save save_run",
+    "Result": "final frame plot averaged_model save save_run",
     "Rotation": "at period",
     "Saved": "predict",
     "Topology": "from_edges from_networkx from_file to_networkx edges degrees is_connected",

@@ -2,6 +2,7 @@
 
 import json
 import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -94,3 +95,13 @@ def test_what_is_printed_says_what_it_is():
         assert re.search(r"\b[48] workers", repr(made)) and len(repr(made)) < 120, entry.name
     assert set(aldsgd.__all__) < set(dir(aldsgd))
     assert [name for name in aldsgd.__all__ if not re.search(rf"\b{name}\b", aldsgd.__doc__)] == []
+
+
+def test_a_result_draws_its_log_and_a_notebook_displays_the_figure():
+    result = aldsgd.train(aldsgd.DPSGD(ring(3)), "logistic", aldsgd.load("digits").subset(60, 30), epochs=2, lr=0.1)
+    for each in (result, replace(result, trainer=None)):  # the second is what unpickling gives
+        of_metric, of_loss = (figure := each.plot()).axes
+        ends = {line.get_label(): line.get_ydata()[-1] for line in of_metric.lines}
+        assert len(ends) == 3 + 3 and ends["worst worker"] == pytest.approx(100 * result.final["worst_accuracy"])
+        assert of_loss.lines[-1].get_ydata()[-1] == pytest.approx(result.final["train_loss"])
+    assert figure._repr_png_().startswith(b"\x89PNG")
