@@ -1,6 +1,8 @@
 # Start with `make quickstart` and `make test`. Give variables on the command line, as in `make paper RESULTS=mine`;
 # only PYTHON is also read from the environment.
-PYTHON ?= python$(shell cat .python-version)
+
+# The Python of the environment (default: the one that it has, or for a new one the best of PYTHONS)
+PYTHON ?=
 VENV    = .venv
 # The build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
 TORCH   =
@@ -81,38 +83,23 @@ format: $(VENV)/installed
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-# This file marks an environment that the Makefile created. No other one is ever cleared or deleted.
-OURS := $(VENV)/created-by-make
+PREFERRED := python$(shell cat .python-version)
+PYTHONS   := $(PREFERRED) python3.13 python3 python python3.15
+# The first Python that is new enough to run make_environment.py.
+any_python = $(shell for python in $(BIN)/python $(PYTHONS) $(PYTHON); do \
+	$$python aldsgd/support/python_version.py >/dev/null 2>&1 && echo $$python && break; done)
+no_python = aldsgd needs Python 3.13 or later, and none was found; install $(PREFERRED) and run make again, \
+	or name yours with PYTHON=PATH
+advice = $(shell $(or $(any_python),$(error $(no_python))) -I aldsgd/support/make_environment.py $(VENV) $(PYTHONS) \
+	--python $(call quoted,PYTHON) --torch $(call quoted,TORCH) || echo "remove $(VENV) and run make again")
+stop_with = $(if $(1),$(error $(1)))
+is_dry_run = $(findstring n,$(firstword -$(MAKEFLAGS)))
 
-# An environment is rebuilt if its Python is gone or too old, or if PYTHON names another one.
-CHECK_PYTHON := aldsgd/support/python_version.py
-identity = $(shell $(1) $(CHECK_PYTHON) 2>/dev/null && $(1) -c 'import sys; print(sys.base_prefix, sys.version_info[:2])')
-ifneq ($(wildcard $(VENV)/pyvenv.cfg),)
-CURRENT := $(call identity,$(BIN)/python)
-WANTED := $(if $(filter file,$(origin PYTHON)),$(CURRENT),$(call identity,$(PYTHON)))
-ifneq ($(or $(CURRENT),none),$(WANTED))
-REBUILD := --clear
+# A failed recipe would end with make's "Error 1". $(error) makes the remedy the last line instead.
 .PHONY: $(VENV)/installed
-endif
-endif
+$(VENV)/installed:
+	$(if $(is_dry_run),,$(call stop_with,$(advice)))
 
-# The stamp is written last, so that a broken installation is done again.
-$(VENV)/installed: requirements.txt
-ifneq ($(if $(CURRENT),$(REBUILD),new),)
-	@$(PYTHON) $(CHECK_PYTHON)
-ifneq ($(if $(wildcard $(OURS)),,$(wildcard $(VENV)/*)),)
-	@echo "error: $(VENV) has no usable Python, or another one than PYTHON; remove it, or give VENV=FOLDER" >&2; exit 2
-else
-	$(PYTHON) -m venv $(VENV) $(REBUILD)
-	@touch $(OURS)
-endif
-endif
-	@echo "Installing the packages of requirements.txt into $(VENV). The first time, this takes several minutes."
-ifneq ($(TORCH),)
-	$(BIN)/python -m pip install torch torchvision --index-url https://download.pytorch.org/whl/$(TORCH)
-endif
-	$(BIN)/python -m pip install -r requirements.txt
-	touch $@
-
+# Only an environment that the Makefile created is deleted.
 clean:
-	rm -rf .cache $(if $(wildcard $(OURS)),$(VENV))
+	rm -rf .cache $(if $(wildcard $(VENV)/created-by-make),$(VENV))
