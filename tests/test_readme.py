@@ -175,7 +175,7 @@ def options_of(script: str) -> set[str]:
     place = ROOT / (script if script.endswith(".py") else script.replace(".", "/"))
     file = place / "__main__.py" if place.is_dir() else place.with_suffix(".py")
     out = io.StringIO()
-    words = [script, "--help", *["all"] * (script == "experiments.run")]
+    words = [script, "--help", "all"]
     with patch.object(sys, "argv", words), redirect_stdout(out), pytest.raises(SystemExit):
         runpy.run_path(str(file), run_name="__main__")
     spellings = re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)", out.getvalue(), re.MULTILINE)

@@ -29,7 +29,7 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
     resized = "number of workers; a ring replaces the paper's 8-worker graphs"
     alone = "; without --methods or another changed setting, this trains the extended study" * extended
     stored = f"; the runs are then stored in {OWN}/workers_N" * (is_listed or extended)
-    arguments.add_argument("--workers", type=positive, help=resized + alone + stored)
+    arguments.add_argument_group("workers").add_argument("--workers", type=positive, help=resized + alone + stored)
 
     output = arguments.add_argument_group("output")
     output.add_argument("--show", action="store_true", help="show the recorded results; train nothing")
@@ -39,10 +39,10 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
     default = "write neither" if is_listed else f"that of --results, else {OWN_FIGURES}"
     output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
     if extended:
-        output.add_argument(
-            "--details", action="store_true", help="also train and show the extended study, which has more methods"
-        )
-    add_wide(arguments)
+        by_seed = "; also print the pre-registered verdicts by seed" * bool(study.verdicts_by_seed)
+        details = f"also train and show the extended study, which has more methods{by_seed}"
+        output.add_argument("--details", action="store_true", help=details)
+    add_wide(output)
     if not is_listed:
         add_method_options(arguments, given)
     add_style_options(arguments)

@@ -21,6 +21,8 @@ from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.graph_limits import is_number
 from aldsgd.support.paths import expand_arguments, expand_value
+from experiments.running.option_hints import suggestions
+from experiments.running.short_help import Help
 
 TIMEOUT = 300.0
 MAX_SEEDS = 1000
@@ -169,6 +171,13 @@ class Execution:
             raise ConfigError("with --gpus, each GPU trains one run at a time; leave out --jobs")
 
 
+#: The headings of ``--help all`` over the fields of ``Execution``. The other fields stand beside ``--results``.
+_GROUPS = {
+    "hardware and speed": ("device", "gpus", "jobs", "threads", "engine", "deterministic", "timeout"),
+    "stopping and resuming": ("checkpoint_every", "checkpoint_minutes", "time_limit", "extend", "keep_state"),
+}
+
+
 def launched() -> int:
     """How many processes a launcher such as torchrun says that it started; 1 without one, or where it says no number,
     which is refused once they meet."""
@@ -203,12 +212,13 @@ class Parser(argparse.ArgumentParser):
     def __init__(self, **settings: Any):
         settings = {"prog": called(), "formatter_class": HelpFormatter, **settings}
         super().__init__(**settings, allow_abbrev=False)
+        self._words: list[str] = []
         if self.description and module():
             self.description = self.description.replace(f"python -m {module()}", self.prog)
 
     def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
-        words = [*map(self._with_hyphens, sys.argv[1:] if args is None else args)]
-        return super().parse_args(expand_arguments(words), namespace)
+        self._words = [*map(self._with_hyphens, sys.argv[1:] if args is None else args)]
+        return super().parse_args(expand_arguments(self._words), namespace)
 
     def _with_hyphens(self, word: str) -> str:
         """Accept --weight_decay for --weight-decay, as sweep tools write it."""
@@ -227,32 +237,41 @@ class Parser(argparse.ArgumentParser):
                 action.help = escaped(describe(described))
 
     def error(self, message: str) -> NoReturn:
-        raise ConfigError(f"{' '.join(message.split())}; --help lists the options")
+        known = self._option_string_actions
+        full_help = "--help all" if isinstance(known.get("--help"), Help) else "--help"
+        clauses = [message, *suggestions(self._words, known), f"{full_help} lists the options"]
+        raise ConfigError(" ".join("; ".join(clauses).split()))
 
 
 def parser(
     doc: str, seeds: Sequence[int] | None, preset: str | None = "cpu", jobs: bool = False, folder: str = OWN,
-    presets: Collection[str] = tuple(SCALES), extend: bool = False, **settings: Any,
+    presets: Collection[str] = tuple(SCALES), extend: bool = False, **help_settings: Any,
 ) -> Parser:  # fmt: skip
     """The options that every experiment script understands; its text is the head of the script.
 
     preset: the default one of ``presets``, None for a script without. folder: where runs are kept by default
-    (``execution``). extend: whether the script applies ``--extend``. Other arguments are those of ``Parser``.
+    (``execution``). extend: whether the script applies ``--extend``. Other arguments are those of ``Help``.
     """
-    p = Parser(description=doc.strip(), **settings)
+    p = Parser(description=doc.strip(), usage="%(prog)s [OPTION ...]", add_help=False)
+    p.add_argument("-h", "--help", action=Help, **help_settings)
+    runs = p.add_argument_group("runs, data and results")
     if preset:
         known = "; ".join(f"{name}: {text}" for name, text in SCALES.items() if name in presets)
-        p.add_argument("--preset", choices=list(presets), default=None if preset == RECORDED else preset,
-                       help=f"{known} (default: {preset})")  # fmt: skip
+        runs.add_argument("--preset", choices=list(presets), default=None if preset == RECORDED else preset,
+                          help=f"{known} (default: {preset})")  # fmt: skip
     shown = "the experiment's own" if seeds is None else " ".join(map(str, seeds))
-    p.add_argument("--seeds", type=int, nargs="+", default=seeds, metavar="SEED",
-                   help=f"train every configuration once with each of these seeds (default: {shown})")  # fmt: skip
-    p.add_argument("--link", choices=LINKS, default=None,
-                   help="network link that is assumed for the modelled communication time (default: 10gbe, unless the "
-                        "experiment sets another)")  # fmt: skip
+    runs.add_argument("--seeds", type=int, nargs="+", default=seeds, metavar="SEED",
+                      help=f"train every configuration once with each of these seeds (default: {shown})")  # fmt: skip
+    runs.add_argument("--link", choices=LINKS, default=None,
+                      help="network link that is assumed for the modelled communication time (default: 10gbe, unless "
+                           "the experiment sets another)")  # fmt: skip
     where = f"{folder}; for preset smoke a cache folder" if preset else folder
-    p.add_argument("--results", metavar="DIR", help=f"folder in which runs are stored (default: {where})")
-    add_fields(p, Execution, skip=["results", *([] if jobs else ["jobs"]), *([] if extend else ["extend"])])
+    runs.add_argument("--results", metavar="DIR", help=f"folder in which runs are stored (default: {where})")
+    skipped = {"results", *([] if jobs else ["jobs"]), *([] if extend else ["extend"])}
+    names = {f.name for f in fields(Execution)}
+    for title, members in _GROUPS.items():
+        add_fields(p.add_argument_group(title), Execution, skip=names - set(members) | skipped)
+    add_fields(runs, Execution, skip=skipped.union(*_GROUPS.values()))
     return p
 
 
@@ -290,7 +309,7 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     return found if found.results else replace(found, results=folder)
 
 
-def add_wide(p: argparse.ArgumentParser) -> None:
+def add_wide(p: argparse._ActionsContainer) -> None:
     """The option of scripts that print a table."""
     p.add_argument("--wide", action="store_true", default=None,
                    help="print all columns and the full caption (default: a terminal gets the main columns, fitted "
@@ -304,7 +323,7 @@ def positive(text: str) -> int:
     return int(text)
 
 
-def add_fields(p: argparse._ActionsContainer, described: type, skip: Sequence[str] = ()) -> None:
+def add_fields(p: argparse._ActionsContainer, described: type, skip: Collection[str] = ()) -> None:
     """One option for each field of a dataclass of ``option``s."""
     hints = get_type_hints(described)
     for f in fields(described):

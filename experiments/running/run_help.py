@@ -1,36 +1,23 @@
 """The help of ``experiments.run``: the options that people need, and on request all of them, or those of one method."""
 
-import argparse
-from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from importlib import import_module
-from typing import Any
 
 from aldsgd.method.catalogue import Method
 from baselines import discovery as registry
 from experiments.running.options import Parser
+from experiments.running.short_help import format_sections
 
 #: What ``--help`` shows, by topic.
 USUAL = {
-    "method, model and data": ("method", "graph", "graphs", "workers", "dataset", "data", "model"),
-    "training": ("epochs", "lr", "batch", "momentum", "schedule", "augment", "split", "dirichlet-alpha"),
-    "execution": ("seeds", "results", "jobs", "gpus", "device", "save-models", "extend", "keep-state"),
+    "method, model and data": ("method", "graph", "workers", "dataset", "data", "model"),
+    "training": ("epochs", "lr", "batch", "dirichlet-alpha"),
+    "execution": ("seeds", "results", "gpus"),
 }
+TOPICS = "show the main options, all options, or those of one method"
 
 
-class Help(argparse.Action):
-    """``--help``, ``--help all`` or ``--help METHOD``."""
-
-    def __init__(self, option_strings: Sequence[str], dest: str):
-        super().__init__(option_strings, argparse.SUPPRESS, nargs="?", metavar="all | METHOD",
-                         help="show the main options, all options, or those of one method")  # fmt: skip
-
-    def __call__(self, parser: Any, namespace: Any, values: Any, option_string: str | None = None) -> None:
-        print(parser.format_help() if values == "all" else shown(parser, values), end="")
-        parser.exit()
-
-
-def shown(parser: Parser, method: str | None) -> str:
+def usual_help(parser: Parser, method: str | None) -> str:
     """The usual options, or those of one method. Raises ConfigError where there is none of that name."""
     if method is None:
         about, sections, more = parser.description, USUAL, (
@@ -47,7 +34,9 @@ def shown(parser: Parser, method: str | None) -> str:
             if action.dest in own and hasattr(action, "field"):  # not what other methods mean by that name
                 action.field = own[action.dest]
     parser.explain()
-    return formatted(parser, about, sections, more)
+    known = parser._option_string_actions
+    actions = {title: [known[f"--{name.replace('_', '-')}"] for name in names] for title, names in sections.items()}
+    return format_sections(parser, about, actions, more)
 
 
 def explained(entry: Method) -> str:
@@ -56,17 +45,3 @@ def explained(entry: Method) -> str:
         return entry.label
     text = import_module(registry.module_of(entry.name)).__doc__ or ""
     return " ".join(text.partition("\n\n")[0].split())
-
-
-def formatted(parser: Parser, about: str | None, sections: Mapping[str, Sequence[str]], more: str) -> str:
-    """The help of some options under their headings."""
-    text = parser.formatter_class(prog=parser.prog)
-    text.add_usage("%(prog)s [OPTION ...]", [], [])
-    text.add_text(about)
-    known = {name: action for action in parser._actions for name in action.option_strings}
-    for heading, names in sections.items():
-        text.start_section(heading)
-        text.add_arguments([known[f"--{name.replace('_', '-')}"] for name in names])
-        text.end_section()
-    text.add_text(more)
-    return text.format_help()

@@ -15,7 +15,7 @@ from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from baselines import discovery as registry
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.options import Parser, add_fields, add_option, parser, read_fields, shared
-from experiments.running.run_help import Help
+from experiments.running.run_help import TOPICS, usual_help
 
 ALIASES = {
     # The paper's names of AL-DSGD's coefficients.
@@ -33,8 +33,7 @@ _ONLY_WARNED = ("lr_drops", "warmup", *OF_BATCHNORM)
 
 def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     """``parser`` with an option for each field of a run, and for each of every method's, a user's own included."""
-    p = parser(doc, (0,), preset=None, jobs=True, extend=True, add_help=False)
-    p.add_argument("-h", "--help", action=Help)
+    p = parser(doc, (0,), preset=None, jobs=True, extend=True, short=usual_help, metavar="all | METHOD", help=TOPICS)
     group = p.add_argument_group("configuration of the run")
     add_fields(group, RunConfig, skip=("seed",))
     group.add_argument(

@@ -50,8 +50,9 @@ class Study:
         table: Builds the table from what ``load`` returns.
         figures: The modules that draw its figures, as ``figures/catalogue.py`` describes. They are given by name so
             that matplotlib loads late. Without any, it gets the general figure.
-        verdicts: Returns the sentences of a pre-registered rule from the results of ``verdict_preset``.
-        verdict_preset: The preset for which that rule was written.
+        verdicts: Returns the answers to its questions from the results of ``verdict_preset``, with all their seeds.
+        verdicts_by_seed: Returns the separate verdicts that its pre-registered rules give, for ``--details``.
+        verdict_preset: The preset for which the rules were written.
         full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
             them. The former are too slow to repeat, so only the latter give intervals.
         in_all: Whether ``experiments.all`` trains it.
@@ -64,6 +65,7 @@ class Study:
     table: Callable[[Results], Any]
     figures: Sequence[str] = ("figures.paper.final_accuracy",)
     verdicts: Callable[[Results], list[str]] | None = None
+    verdicts_by_seed: Callable[[Results], list[str]] | None = None
     verdict_preset: str = "paper"
     full_size_first: bool = False
     in_all: bool = True
