@@ -11,8 +11,9 @@ from itertools import islice
 from pathlib import Path
 
 from aldsgd.data import formats
+from aldsgd.data.catalogue import DATASETS, IMAGE_SETS, DatasetInfo
 from aldsgd.data.formats import Samples
-from aldsgd.data.torchvision_sets import Source, from_torchvision
+from aldsgd.data.torchvision_sets import from_torchvision
 from aldsgd.files.data_names import IMAGES
 from aldsgd.files.idx import from_idx, idx_files
 from aldsgd.files.images import cached, list_images, part_of
@@ -22,14 +23,6 @@ from aldsgd.support.errors import ConfigError
 #: the files six levels below ~/.cache.
 MAX_DEPTH, MAX_FOLDERS, MAX_ENTRIES = 7, 10_000, 5_000
 ARCHIVES = (".tar.gz", ".tgz", ".tar", ".tar.bz2", ".tar.xz", ".zip")
-#: How the names of files and folders refer to each data set; the first match counts.
-NAME_PATTERNS = {
-    "cifar100": r"cifar[-_ ]?100(?!\d)",
-    "cifar10": r"cifar[-_ ]?10(?!\d)",
-    "fashionmnist": r"fashion|fmnist",
-    "mnist": r"(?<![a-z])mnist",
-    "svhn": r"svhn",
-}
 
 
 @dataclass(frozen=True)
@@ -49,7 +42,7 @@ class Copy:
     usual: bool = False
 
 
-def find_copies(name: str, source: Source, root: Path, unreadable: list[Path]) -> Iterator[Copy]:
+def find_copies(name: str, source: DatasetInfo, root: Path, unreadable: list[Path]) -> Iterator[Copy]:
     """Yield possible copies of a data set: the default places first, then the others, nearest first.
 
     Folders that may not be listed are appended to ``unreadable``.
@@ -69,11 +62,13 @@ def find_copies(name: str, source: Source, root: Path, unreadable: list[Path]) -
 
 
 def named_set(file_name: str) -> str | None:
-    """Return the data set that the name of a file or folder refers to, if any."""
-    return next((name for name, pattern in NAME_PATTERNS.items() if re.search(pattern, file_name, re.I)), None)
+    """Return the data set that the name of a file or folder refers to, if any. The longest match counts."""
+    matches = {name: re.search(DATASETS[name].pattern or re.escape(name), file_name, re.I) for name in IMAGE_SETS}
+    lengths = {name: len(match[0]) for name, match in matches.items() if match}
+    return max(lengths, key=lengths.__getitem__, default=None)
 
 
-def _usual_copies(name: str, source: Source, root: Path, unreadable: list[Path]) -> Iterator[Copy]:
+def _usual_copies(name: str, source: DatasetInfo, root: Path, unreadable: list[Path]) -> Iterator[Copy]:
     # Compare the names as they are written: on a system that ignores case, svhn/ must not count as SVHN/.
     folders, _ = _entries(root, unreadable)
     torchvision = root / source.torchvision_folder
@@ -90,7 +85,7 @@ def _usual_copies(name: str, source: Source, root: Path, unreadable: list[Path])
         yield Copy(folder, partial(_read_idx, folder), usual=True)
 
 
-def _copies_in(name: str, source: Source, folder: Path, folders: list[str], files: list[str]) -> Iterator[Copy]:
+def _copies_in(name: str, source: DatasetInfo, folder: Path, folders: list[str], files: list[str]) -> Iterator[Copy]:
     """Yield the copies that lie directly in a folder. ``named`` says whether their file names identify the set."""
     for suffix in ("", ".bin"):
         if set(formats.batch_files(name, suffix)) & set(files):
@@ -120,7 +115,7 @@ def _read_idx(folder: Path) -> Samples:
     return from_idx(folder, formats.ADVICE), None
 
 
-def _read_image_folders(name: str, source: Source, folder: Path, parts: tuple[str, str]) -> Samples:
+def _read_image_folders(name: str, source: DatasetInfo, folder: Path, parts: tuple[str, str]) -> Samples:
     listed = {}
     for part in parts:
         with suppress(OSError):  # counted first, because listing a much larger data set would take minutes

@@ -18,10 +18,10 @@ from torch import Tensor
 
 from aldsgd.data import shakespeare
 from aldsgd.data.arrays import checked_arrays, columns_of
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.origin import Origin, after
 from aldsgd.data.shards import Standardised
 from aldsgd.data.summary import summary
-from aldsgd.data.torchvision_sets import Source
 from aldsgd.files.data_names import FILES, Asked, own_data
 from aldsgd.files.holdout import first_copies, held_out, turns
 from aldsgd.support.cache import cached_arrays
@@ -196,37 +196,6 @@ class Data:
         return torch.from_numpy(chosen).to(targets.device)
 
 
-#: Public sets by name; a new one joins here, and in ``aldsgd.support.choices``.
-# Means and deviations as in public training scripts, MATCHA's released code among them. CIFAR-10's deviations
-# are the mean over images of each image's own deviation; over all pixels it is 0.2470, 0.2435, 0.2616.
-SOURCES = {
-    "mnist": Source("MNIST", "MNIST/raw", (1, 28, 28), 10, (0.1307,), (0.3081,), (60_000, 10_000)),
-    "svhn": Source(
-        "SVHN", "SVHN", (3, 32, 32), 10, (0.4377, 0.4438, 0.4728), (0.1980, 0.2010, 0.1970), (73_257, 26_032)
-    ),
-    "fashionmnist": Source("FashionMNIST", "FashionMNIST/raw", (1, 28, 28), 10, (0.2860,), (0.3530,), (60_000, 10_000)),
-    "cifar10": Source(
-        "CIFAR10",
-        "cifar-10-batches-py",
-        (3, 32, 32),
-        10,
-        (0.4914, 0.4822, 0.4465),
-        (0.2023, 0.1994, 0.2010),
-        (50_000, 10_000),
-    ),
-    "cifar100": Source(
-        "CIFAR100",
-        "cifar-100-python",
-        (3, 32, 32),
-        100,
-        (0.5071, 0.4867, 0.4408),
-        (0.2675, 0.2565, 0.2761),
-        (50_000, 10_000),
-    ),
-}
-DATASETS = ("digits", *SOURCES, shakespeare.NAME)
-
-
 def load(
     name: str,
     root: str | Path | None = None,
@@ -249,8 +218,8 @@ def load(
     folders.
 
     Args:
-        name: digits, mnist, fashionmnist, svhn, cifar10, cifar100 or tinyshakespeare; or your own files, as text:PATH,
-            folder:PATH, table:PATH or table:PATH,TARGET.
+        name: a dataset of ``aldsgd.data.catalogue``, such as digits, mnist or cifar10; or your own files, as
+            text:PATH, folder:PATH, table:PATH or table:PATH,TARGET.
         root: the folder that contains a public data set, directly or in a subfolder. Defaults to $ALDSGD_DATA, else
             ``data``. The digits need no files; tinyshakespeare is ROOT/tinyshakespeare.txt.
         download: download a public data set if ``root`` has no complete copy.
@@ -304,13 +273,13 @@ def load(
             inputs = {part: getattr(data, part).as_subclass(Standardised) for part in ("train_inputs", "test_inputs")}
             data = replace(data, **inputs)
         return data
-    if name not in SOURCES:
+    if name not in DATASETS:
         known = ", ".join((*DATASETS, *(f"{kind}:PATH" for kind in FILES)))
         raise ConfigError(f"unknown data set {name!r}: choose one of {known}")
     from aldsgd.data import public_sets
     from aldsgd.data.sample_order import fingerprint
 
-    source = SOURCES[name]
+    source = DATASETS[name]
     copy = public_sets.obtain(name, source, root, download)
     splits, class_names = (copy.splits, copy.class_names) if file_order else copy.in_standard_order(name)
     arrays = [array for split in splits for array in (split.images, split.labels)]

@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.data.torchvision_sets import Source
+from aldsgd.data.catalogue import DatasetInfo
 from aldsgd.files.encodings import reading
 from aldsgd.files.idx import IDX_NAMES, parse_idx
 from aldsgd.files.images import state_of
@@ -71,15 +71,15 @@ def read_file(path: Path) -> bytes:
         return path.read_bytes()
 
 
-def read_batch_folder(name: str, source: Source, folder: Path, suffix: str) -> Samples:
+def read_batch_folder(name: str, source: DatasetInfo, folder: Path, suffix: str) -> Samples:
     """Read the Python version of CIFAR, or with ``suffix=".bin"`` the binary version."""
     paths = [folder / file for file in (*batch_files(name, suffix), META[name][0])]
     files = {path.name: read_file(path) for path in paths if os.path.lexists(path)}
     return _read_batches(name, source, folder, files, suffix)
 
 
-def _read_batches(name: str, source: Source, place: Path, files: Mapping[str, bytes], suffix: str) -> Samples:
-    parse: Callable[[bytes, Source], tuple[np.ndarray, np.ndarray]] = _parse_binary if suffix else _parse_pickled
+def _read_batches(name: str, source: DatasetInfo, place: Path, files: Mapping[str, bytes], suffix: str) -> Samples:
+    parse: Callable[[bytes, DatasetInfo], tuple[np.ndarray, np.ndarray]] = _parse_binary if suffix else _parse_pickled
     batches = {}
     for file in batch_files(name, suffix):
         try:
@@ -109,7 +109,7 @@ def _unpickle(content: bytes) -> dict[str, Any]:
     return {_text(key): value for key, value in ArrayUnpickler(io.BytesIO(content), encoding="latin1").load().items()}
 
 
-def _parse_pickled(content: bytes, source: Source) -> tuple[np.ndarray, np.ndarray]:
+def _parse_pickled(content: bytes, source: DatasetInfo) -> tuple[np.ndarray, np.ndarray]:
     batch = _unpickle(content)
     labels = np.asarray(batch["labels" if "labels" in batch else "fine_labels"], dtype=np.int64)
     images = np.asarray(batch["data"]).reshape(len(labels), *source.shape)
@@ -118,7 +118,7 @@ def _parse_pickled(content: bytes, source: Source) -> tuple[np.ndarray, np.ndarr
     return images, labels
 
 
-def _parse_binary(content: bytes, source: Source) -> tuple[np.ndarray, np.ndarray]:
+def _parse_binary(content: bytes, source: DatasetInfo) -> tuple[np.ndarray, np.ndarray]:
     label_bytes = 2 if source.classes == 100 else 1  # CIFAR-100 has the coarse label first
     size = label_bytes + math.prod(source.shape)
     if len(content) % size:
@@ -127,7 +127,7 @@ def _parse_binary(content: bytes, source: Source) -> tuple[np.ndarray, np.ndarra
     return records[:, label_bytes:].reshape(-1, *source.shape), records[:, label_bytes - 1].astype(np.int64)
 
 
-def read_archive(name: str, source: Source, path: Path) -> Samples:
+def read_archive(name: str, source: DatasetInfo, path: Path) -> Samples:
     """Read a tar or zip archive of CIFAR's Python or binary version, or of MNIST's files."""
     wanted = {*batch_files(name), *batch_files(name, ".bin"), META[name][0]} if name in META else IDX_NAMES
     with reading(path, ADVICE):
@@ -161,7 +161,7 @@ def _members(path: Path, wanted: set[str]) -> dict[str, bytes]:
     return files
 
 
-def read_tables(name: str, source: Source, folder: Path, splits: Sequence[Sequence[Path]]) -> Samples:
+def read_tables(name: str, source: DatasetInfo, folder: Path, splits: Sequence[Sequence[Path]]) -> Samples:
     """Read Hugging Face's Parquet or Arrow files. The decoded images are cached, because decoding takes seconds.
 
     Args:
@@ -186,7 +186,7 @@ def read_tables(name: str, source: Source, folder: Path, splits: Sequence[Sequen
     return [stored[field] for field in "0123"], tuple(stored["class_names"].tolist()) or None
 
 
-def _read_table(path: Path, source: Source) -> tuple[list[bytes], np.ndarray, tuple[str, ...]]:
+def _read_table(path: Path, source: DatasetInfo) -> tuple[list[bytes], np.ndarray, tuple[str, ...]]:
     """Return the encoded images, the labels and the class names (empty if unknown) of one Parquet or Arrow file."""
     arrow = package("pyarrow", "reading Parquet files")
     content = arrow.BufferReader(read_file(path))

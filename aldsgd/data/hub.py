@@ -7,24 +7,20 @@ import uuid
 from collections.abc import Callable
 from pathlib import Path
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.records.sharing import writable_folder
 from aldsgd.support.cache import rename
 from aldsgd.support.errors import ConfigError, one_line, package
 
 #: $HF_ENDPOINT names a mirror instead, as it does for Hugging Face's own libraries.
 ENDPOINT = "https://huggingface.co"
-#: Data set -> its repository, and the folder of its files there.
-REPOSITORIES = {
-    "cifar10": ("uoft-cs/cifar10", "plain_text"),
-    "cifar100": ("uoft-cs/cifar100", "cifar100"),
-    "fashionmnist": ("zalando-datasets/fashion_mnist", "fashion_mnist"),
-}
 FILES = ("train-00000-of-00001.parquet", "test-00000-of-00001.parquet")
 
 
 def offers(name: str) -> bool:
     """Check whether the hub has a data set and may be used; $HF_HUB_OFFLINE forbids that."""
-    return name in REPOSITORIES and os.environ.get("HF_HUB_OFFLINE", "").lower() not in ("1", "true", "yes", "on")
+    is_offline = os.environ.get("HF_HUB_OFFLINE", "").lower() in ("1", "true", "yes", "on")
+    return DATASETS[name].repository is not None and not is_offline
 
 
 def download(name: str, root: Path, verify: Callable[[Path], None]) -> Path:
@@ -37,7 +33,7 @@ def download(name: str, root: Path, verify: Callable[[Path], None]) -> Path:
         ConfigError: the download or ``verify`` fails.
     """
     endpoint = (os.environ.get("HF_ENDPOINT") or ENDPOINT).rstrip("/")
-    repository, folder = REPOSITORIES[name]
+    repository, folder = DATASETS[name].repository or ("", "")
     target, staging = root / f"{name}-parquet", _staging_folder(name, root)
     print(f"downloading {name} from {endpoint} into {root}", file=sys.stderr, flush=True)
     os.environ.setdefault("HF_HUB_DISABLE_TELEMETRY", "1")

@@ -9,10 +9,11 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.data import formats, hub
+from aldsgd.data.catalogue import DatasetInfo
 from aldsgd.data.copies import Copy, find_copies
 from aldsgd.data.formats import ADVICE, Samples
 from aldsgd.data.sample_order import SPLITS, Split, in_standard_order, reference_of, standard_labels
-from aldsgd.data.torchvision_sets import Source, fetch, fetching
+from aldsgd.data.torchvision_sets import fetch, fetching
 from aldsgd.support.errors import ConfigError
 
 
@@ -40,14 +41,14 @@ class CheckedCopy:
         return in_standard_order(reference, self.splits, self.labels), reference.class_names
 
 
-def obtain(name: str, source: Source, root: Path, download: bool) -> CheckedCopy:
+def obtain(name: str, source: DatasetInfo, root: Path, download: bool) -> CheckedCopy:
     """Return a complete copy of a data set from the folder ``root``. Raises ConfigError if there is none."""
     try:
         return find(name, source, root)
     except ConfigError:
-        if not download:
+        if not download or not (source.torchvision_class or source.repository):
             raise
-    with fetching(source.torchvision_class, root):
+    with fetching(source.torchvision_class or name, root):
         with suppress(ConfigError):
             return find(name, source, root)  # another process may have downloaded it while this one waited
         if hub.offers(name):
@@ -55,19 +56,22 @@ def obtain(name: str, source: Source, root: Path, download: bool) -> CheckedCopy
                 hub.download(name, root, lambda folder: _verify_download(name, source, folder))
                 return find(name, source, root)
             except ConfigError as error:
+                if not source.torchvision_class:
+                    raise
                 warnings.warn(f"the download from {error}; trying torchvision's source instead", stacklevel=2)
-        fetch(source, root)
+        if source.torchvision_class:
+            fetch(source, root)
     hub.discard_partial(name, root)
     return find(name, source, root)
 
 
-def _verify_download(name: str, source: Source, folder: Path) -> None:
+def _verify_download(name: str, source: DatasetInfo, folder: Path) -> None:
     samples = formats.read_tables(name, source, folder, [[folder / file] for file in hub.FILES])
-    if check(name, source, folder, samples).labels is None:
+    if check(name, source, folder, samples).labels is None and reference_of(name):
         raise ConfigError(f"its images are not those of {name}")
 
 
-def find(name: str, source: Source, root: Path) -> CheckedCopy:
+def find(name: str, source: DatasetInfo, root: Path) -> CheckedCopy:
     """Return the first copy below ``root`` with the original images, or else a complete one that bears the name."""
     known = reference_of(name) is not None
     failures: list[tuple[Copy, ConfigError]] = []
@@ -103,21 +107,26 @@ def find(name: str, source: Source, root: Path) -> CheckedCopy:
     return chosen
 
 
-def _not_found(name: str, source: Source, root: Path, others: list[ConfigError], unreadable: list[Path]) -> ConfigError:
-    advice = "download it with --download, or name another folder with --data or $ALDSGD_DATA"
+def _not_found(
+    name: str, source: DatasetInfo, root: Path, others: list[ConfigError], unreadable: list[Path]
+) -> ConfigError:
+    advice = "name another folder with --data or $ALDSGD_DATA"
+    if source.torchvision_class or source.repository:
+        advice = f"download it with --download, or {advice}"
     if not unreadable and not os.path.exists(root):
         return ConfigError(f"no {name} data in {root}: the folder does not exist; {advice}")
     if unreadable:
         details = f" ({unreadable[0]} cannot be read: Permission denied)"
     else:
         details = f" (not usable: {others[0]})" if others else ""
+    layout = f"{source.torchvision_folder} (torchvision's layout), " if source.torchvision_folder else ""
     return ConfigError(
-        f"no {name} data in {root}{details}: looked in all subfolders for {source.torchvision_folder} (torchvision's "
-        f"layout), the original archives, Parquet files, and image folders such as {name}/train/<class>; {advice}"
+        f"no {name} data in {root}{details}: looked in all subfolders for {layout}the original archives, Parquet "
+        f"files, and image folders such as {name}/train/<class>; {advice}"
     )
 
 
-def check(name: str, source: Source, path: Path, samples: Samples) -> CheckedCopy:
+def check(name: str, source: DatasetInfo, path: Path, samples: Samples) -> CheckedCopy:
     """Check that the samples read from ``path`` are the whole data set. Raises ConfigError with the counts."""
     arrays, class_names = samples
     reference = reference_of(name)

@@ -2,41 +2,12 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
+from aldsgd.data.catalogue import DatasetInfo
 from aldsgd.support.errors import ConfigError, one_line
-
-
-@dataclass(frozen=True)
-class Source:
-    """One downloadable set: torchvision's class and folder, what it must contain, and the usual constants."""
-
-    torchvision_class: str
-    torchvision_folder: str
-    shape: tuple[int, int, int]
-    classes: int
-    mean: tuple[float, ...]
-    std: tuple[float, ...]
-    #: The numbers of training and test images; None accepts any.
-    sizes: tuple[int, int] | None = None
-
-    def counted(self, train: int, test: int) -> str:
-        """Describe the sizes of a copy next to the right ones."""
-        expected = f" instead of {self.sizes[0]:,} and {self.sizes[1]:,}" if self.sizes else ""
-        return f"{train:,} training and {test:,} test images{expected}"
-
-    def check_sizes(self, path: Path, train: int, test: int) -> None:
-        """Raise ConfigError unless the copy at ``path`` has all training and test images."""
-        if self.sizes == (test, train) and train != test:
-            raise ConfigError(f"{path} has {self.counted(train, test)}: its training and test sets are swapped")
-        if self.sizes not in (None, (train, test)) or not train or not test:
-            raise ConfigError(
-                f"{path} has {self.counted(train, test)}: replace it, or download the data set with --download "
-                "(to train on other images, use --data folder:PATH)"
-            )
 
 
 @contextmanager
@@ -59,7 +30,7 @@ def fetching(name: str, root: Path) -> Iterator[None]:
         ) from error
 
 
-def fetch(source: Source, root: Path) -> None:
+def fetch(source: DatasetInfo, root: Path) -> None:
     """Download a data set with torchvision, which checks the files. Call it inside ``fetching``."""
     from torchvision import datasets
 
@@ -70,7 +41,7 @@ def fetch(source: Source, root: Path) -> None:
         getattr(datasets, source.torchvision_class)(root, download=True)
 
 
-def from_torchvision(source: Source, root: Path) -> tuple[list[np.ndarray], tuple[str, ...] | None]:
+def from_torchvision(source: DatasetInfo, root: Path) -> tuple[list[np.ndarray], tuple[str, ...] | None]:
     """Return the four arrays and the class names of SVHN, MNIST or Fashion-MNIST in torchvision's layout."""
     from torchvision import datasets
 

@@ -34,8 +34,7 @@ DEFENCES = ("none", "clip", "trimmed", "median")
 #: Of ``aldsgd.network.clocks``: the distributions of a gradient's time, and the fields of a ``Clock``.
 TIMES = ("constant", "exponential", "lognormal", "pareto")
 OF_CLOCK = ("times", "time_shape", "stragglers", "slowdown", "message_loss", "faults")
-#: Of ``aldsgd.data``: data sets, how they are dealt to the workers, and what a table can ask for.
-DATASETS = ("digits", "mnist", "svhn", "fashionmnist", "cifar10", "cifar100", "tinyshakespeare")
+#: Of ``aldsgd.data``: how samples are dealt to the workers, and what a table can ask for.
 SPLITS = ("iid", "dirichlet", "label", "unequal", "contiguous")
 #: What a split by the values of a column begins with.
 BY_COLUMN = "column:"

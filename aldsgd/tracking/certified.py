@@ -1,8 +1,8 @@
 """Find out which of the files that decide the numbers of a run have been edited. Loads no torch.
 
 ``certified.txt`` has a line for each such file: its name, the hash of its syntax, and the hash of its bytes, which only
-saves parsing it. It describes the code whose runs have no ``edits`` in their configuration. The command
-``python -m experiments.tools.check --certify`` updates it.
+saves parsing it. The table of datasets has a line for each row. The certificate describes the code whose runs have no
+``edits`` in their configuration, and ``python -m experiments.tools.check --certify`` updates it.
 """
 
 import hashlib
@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from aldsgd.tracking import source
-from aldsgd.tracking.syntax import syntax_hash
+from aldsgd.tracking.syntax import row_hashes, syntax_hash
 
 CERTIFICATE = Path(__file__).with_name("certified.txt")
 #: Names a file to use instead. The test suite writes one for the working tree, so that it also runs before certifying.
@@ -56,6 +56,7 @@ _NOT_DECIDING = (
     "baselines/__init__.py",
     "baselines/discovery.py",
 )
+_CATALOGUE = "aldsgd/data/catalogue.py"
 _RANDOM_STREAMS = "aldsgd/support/streams.py"
 
 
@@ -64,36 +65,56 @@ def _decides_numbers(name: str) -> bool:
     return name == _RANDOM_STREAMS or is_listed and name.endswith(".py")
 
 
-def _read(path: Path) -> dict[str, list[str]]:
+def _read(path: Path | None = None) -> dict[str, list[str]]:
+    path = path or Path(os.environ.get(VARIABLE) or CERTIFICATE)
     lines = map(str.split, path.read_text(encoding="utf-8").splitlines())
     return {words[0]: words[1:] for words in lines if len(words) == 3}
 
 
+def _hashes_of(name: str, content: bytes, certified: dict[str, list[str]]) -> dict[str, list[str]]:
+    """Return both hashes of a file by its name, or those of each row of the datasets' table by "FILE:DATASET"."""
+    of_bytes = hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]
+    if unchanged := {part: pair for part, pair in certified.items() if pair[1] == of_bytes and file_of(part) == name}:
+        return unchanged
+    if name == _CATALOGUE:
+        return {f"{name}:{row}": [of_syntax, of_bytes] for row, of_syntax in row_hashes(content).items()}
+    return {name: [syntax_hash(content), of_bytes]}
+
+
 def _present_hashes(certified: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Return both hashes of each deciding file, as this process has loaded it."""
-    hashes = {}
-    for name, path in sorted(source.project_files().items()):
-        if _decides_numbers(name):
-            content = source.kept(path).replace(b"\r\n", b"\n")
-            of_syntax, of_bytes = certified.get(name, ["", ""])
-            now = hashlib.sha256(content).hexdigest()[:16]
-            hashes[name] = [of_syntax if now == of_bytes else syntax_hash(content), now]
-    return hashes
+    """Return the hashes of all deciding files, as this process has loaded them."""
+    files = [(name, path) for name, path in sorted(source.project_files().items()) if _decides_numbers(name)]
+    return {part: pair for name, path in files for part, pair in _hashes_of(name, source.kept(path), certified).items()}
+
+
+def _differing(hashes: dict[str, list[str]], certified: dict[str, list[str]]) -> tuple[str, ...]:
+    """A new file is an edit, but a new dataset is none: no run has used it."""
+    known = {part: pair[0] for part, pair in hashes.items() if part in certified or file_of(part) != _CATALOGUE}
+    return tuple(f"{part}:{now}" for part, now in known.items() if [now] != certified.get(part, [])[:1])
 
 
 @cache
 def edits(certificate: Path | None = None) -> tuple[str, ...]:
-    """Return "FILE:HASH" for each deciding file that is new or differs from the certified one."""
-    certified = _read(certificate or Path(os.environ.get(VARIABLE) or CERTIFICATE))
-    present = _present_hashes(certified).items()
-    return tuple(
-        f"{name}:{of_syntax}" for name, (of_syntax, _) in present if [of_syntax] != certified.get(name, [])[:1]
-    )
+    """Return "FILE:HASH" for each edited file that decides numbers, and "FILE:DATASET:HASH" for each edited dataset."""
+    certified = _read(certificate)
+    return _differing(_present_hashes(certified), certified)
+
+
+def file_of(edit: str) -> str:
+    return edit.partition(":")[0]
+
+
+def concerns_dataset(edit: str, dataset: str) -> bool:
+    return file_of(edit) != _CATALOGUE or edit.startswith(f"{_CATALOGUE}:{dataset}:")
+
+
+def edited_paths() -> list[str]:
+    return [source.project_files()[file_of(edit)] for edit in edits()]
 
 
 def watch_edits() -> None:
     """Note what the edited files read. This must precede their import, which may read files itself."""
-    if files := [source.project_files()[edit.partition(":")[0]] for edit in edits()]:
+    if files := edited_paths():
         from aldsgd.tracking import opened_files
 
         opened_files.watch_files(edited=files)
@@ -101,7 +122,8 @@ def watch_edits() -> None:
 
 def is_certified(name: str, content: bytes) -> bool:
     """Return whether this is the unedited code of a deciding file."""
-    return [syntax_hash(content)] == _read(Path(os.environ.get(VARIABLE) or CERTIFICATE)).get(name, [])[:1]
+    certified = _read()
+    return not _differing(_hashes_of(name, content, certified), certified)
 
 
 def write_certificate(path: Path) -> None:

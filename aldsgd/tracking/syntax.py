@@ -16,6 +16,19 @@ def syntax_hash(content: bytes) -> str:
             tree = ast.parse(content)
     except (SyntaxError, ValueError):  # a compiled module, or a file that cannot be imported anyway
         return hashlib.sha256(content).hexdigest()[:16]
+    return _hash(tree)
+
+
+def row_hashes(content: bytes) -> dict[str, str]:
+    """Return a hash for each row of a file's first dictionary. It covers that row and the rest of the file."""
+    tree = ast.parse(content)
+    table = next(node for node in ast.walk(tree) if isinstance(node, ast.Dict))
+    rows = dict(zip(map(ast.literal_eval, filter(None, table.keys)), table.values, strict=True))
+    table.keys, table.values = [], []
+    return {name: _hash([tree, row]) for name, row in rows.items()}
+
+
+def _hash(tree: object) -> str:
     return hashlib.sha256(" ".join(_words(tree)).encode()).hexdigest()[:16]
 
 

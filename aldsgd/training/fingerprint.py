@@ -19,7 +19,7 @@ from aldsgd.data.tasks import Loss, task_of
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.support.as_python import digest, plain
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import edits
+from aldsgd.tracking.certified import concerns_dataset, edits
 from aldsgd.tracking.syntax import syntax_hash
 from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.gradients import batch_of
@@ -39,7 +39,7 @@ def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[
         found["model"] = ADDRESS.sub("", repr(model)), shapes, _outputs_of_fixed_weights(model, trainer)
     if (loss := _loss_of_pattern(trainer.task.loss, trainer)) != _loss_of_pattern(task_of(trainer.data).loss, trainer):
         found["loss"] = loss
-    if code := _code_of(trainer.algorithm):
+    if code := _code_of(trainer.algorithm, trainer.data.name):
         found["method"] = code
     if callable(settings.optimizer):
         optimizer = trainer.local.own[0].optimizer
@@ -87,7 +87,7 @@ def _loss_of_pattern(loss: Loss, trainer: Any) -> Any:
     return getattr(loss, "__qualname__", type(loss).__qualname__)
 
 
-def _code_of(algorithm: Algorithm) -> list[str]:
+def _code_of(algorithm: Algorithm, dataset: str) -> list[str]:
     """Return the hashes of the syntax of the user's functions in a method, and of the edits that matter for it."""
     found, files = set(), set()
     for function in used_by(algorithm, with_edits=False).code:
@@ -96,7 +96,7 @@ def _code_of(algorithm: Algorithm) -> list[str]:
                 found.add(syntax_hash(textwrap.dedent(inspect.getsource(function)).encode()))
     for method in nested(algorithm):
         files |= {getattr(inspect.getmodule(kind), "__file__", None) for kind in type(method).__mro__}
-    for edit in edits():
+    for edit in (edit for edit in edits() if concerns_dataset(edit, dataset)):
         if not edit.startswith(_METHOD_FILES) or source.project_files()[edit.partition(":")[0]] in files:
             found.add(edit)
     return sorted(found)

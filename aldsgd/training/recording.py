@@ -7,6 +7,7 @@ from typing import Any
 
 import torch
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.datasets import content_hash
 from aldsgd.records.keys import key, stem, without_folders
 from aldsgd.records.merging import fingerprint_difference
@@ -15,7 +16,6 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines_of
 from aldsgd.support.as_python import plain
-from aldsgd.support.choices import DATASETS
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.fingerprint import fingerprint_of
 from aldsgd.training.options import TrainingOptions

@@ -6,6 +6,7 @@ from contextlib import suppress
 from dataclasses import Field, dataclass, field, fields
 from typing import Any, get_type_hints
 
+from aldsgd.data.catalogue import CLASSIFICATION_SETS
 from aldsgd.support import choices
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
@@ -15,7 +16,6 @@ from experiments.running.options import Parser, add_fields, add_option, finite, 
 from experiments.study.definition import Study
 from experiments.study.overrides import (
     COEFFICIENTS,
-    LARGE_IMAGE_SETS,
     PAPER_METHODS,
     Overrides,
     as_flags,
@@ -26,8 +26,7 @@ from experiments.study.overrides import (
     symbol,
 )
 
-#: The tables show accuracy, so the text dataset and its models are left out.
-DATASETS = (*LARGE_IMAGE_SETS, "digits")
+#: The tables show accuracy, so the language models are left out.
 MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
 MAX_EPOCHS = 100_000
 #: The learning rate of the MLP on the digits, as in quickstart.
@@ -155,7 +154,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run. A subclass "
         "of ALDSGD is added beside each row of AL-DSGD",
     )
-    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
+    group.add_argument("--dataset", help=f"one of {', '.join(CLASSIFICATION_SETS)}, or your own (docs/data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
     group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
     group.add_argument("--lr", type=number, help="learning rate of every method")
@@ -209,7 +208,7 @@ def _read_overrides(options: argparse.Namespace) -> Overrides:
         raise ConfigError(f"--epochs {options.epochs} must be between 1 and {MAX_EPOCHS}")
     if options.lr is not None and options.lr <= 0:
         raise ConfigError(f"--lr {options.lr:g} must be above zero")
-    for flag, known in (("dataset", DATASETS), ("model", MODELS)):
+    for flag, known in (("dataset", CLASSIFICATION_SETS), ("model", MODELS)):
         value = getattr(options, flag)
         if value is not None and value not in known and ":" not in value:
             raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")

@@ -75,10 +75,10 @@ def unpack(folder: Path) -> Path | None:
 
 def files_of(dataset: str, root: Path) -> dict[str, Path]:
     """Return the files of a data set, by their paths in a load. Raises ConfigError where there are none."""
+    from aldsgd.data.catalogue import DATASETS
     from aldsgd.data.copies import find_copies
-    from aldsgd.data.datasets import SOURCES
 
-    if copy := next((copy for copy in find_copies(dataset, SOURCES[dataset], root, []) if copy.named), None):
+    if copy := next((copy for copy in find_copies(dataset, DATASETS[dataset], root, []) if copy.named), None):
         paths = [copy.path] if copy.path.is_file() else sorted(path for path in copy.path.rglob("*") if path.is_file())
         above = root.parent if copy.path == root else root
         return {f"data/{path.relative_to(above).as_posix()}": path for path in paths}

@@ -8,7 +8,7 @@ from typing import Any
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
-from aldsgd.tracking.certified import edits
+from aldsgd.tracking.certified import edits, file_of
 from experiments.report.conditions import rounding_note
 from experiments.report.paper.effect import paired_runs, pairs_by_seed
 from experiments.running.arithmetic import Arithmetic, differences
@@ -17,7 +17,6 @@ from experiments.running.configuration import Planned
 from experiments.running.estimate import tabulated_workload
 from experiments.running.options import Execution, launched, may_start_processes
 from experiments.running.placement import Job
-from experiments.running.versions.edits import file_of
 from experiments.running.versions.unedited import unedited_sources
 from experiments.running.wrapping import wrapped
 from experiments.study.lookup import forget

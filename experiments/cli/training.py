@@ -5,6 +5,7 @@ import warnings
 from collections.abc import Sequence
 from pathlib import Path
 
+from aldsgd.data.catalogue import IMAGE_SETS
 from aldsgd.support.errors import ConfigError, amount
 from experiments.cli.run_lists import RunList, complete_runs, distinct, lacking_runs
 from experiments.running import runner
@@ -12,7 +13,6 @@ from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.options import Execution, launched
 from experiments.study.lookup import forget
-from experiments.study.overrides import LARGE_IMAGE_SETS
 
 
 def train(
@@ -71,7 +71,7 @@ def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:
         return
     configs = [config for _, _, config in entries]
     needed = {config.dataset for _, _, config in lacking_runs(entries, [str(execution.results)])}
-    if configs and all(config.dataset in needed and config.dataset in LARGE_IMAGE_SETS for config in configs):
+    if configs and all(config.dataset in needed and config.dataset in IMAGE_SETS for config in configs):
         raise ConfigError(
             f"no {configs[0].dataset} data in {folder}: the folder does not exist; add --download to create "
             "it, or name another folder with --data"

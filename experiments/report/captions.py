@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable, Sequence
 
+from aldsgd.data.catalogue import CLASSIFICATION_SETS, DATASETS
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
@@ -20,7 +21,7 @@ PRESETS = {
 }
 #: Recorded name of a data set or a model -> what a reader calls it, where that is another.
 SPOKEN = {
-    "cifar10": "CIFAR-10", "cifar100": "CIFAR-100", "fashionmnist": "Fashion-MNIST", "mnist": "MNIST", "svhn": "SVHN",
+    **{name: info.title for name, info in DATASETS.items()},
     "resnet_small": "small ResNet", "resnet_small_gn": "small ResNet with GroupNorm", "cnn": "small CNN", "mlp": "MLP",
     "mlp_narrow": "narrow MLP", "logistic": "logistic regression", "resnet50_narrow": "narrow ResNet-50",
     "wrn28_10": "WRN-28-10", "vgg16_bn": "VGG-16", "gpt": "small GPT",
@@ -119,7 +120,7 @@ def samples(runs: Results) -> str:
     """What the samples of a data set are called."""
     if any("perplexity" in run.metrics for *_, run in runs.first):
         return "windows"
-    return "images" if all(name in SPOKEN or name == "digits" for name in runs.field("dataset")) else "samples"
+    return "images" if all(name in CLASSIFICATION_SETS for name in runs.field("dataset")) else "samples"
 
 
 def span(numbers: Iterable[int]) -> str:

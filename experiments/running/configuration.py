@@ -6,6 +6,7 @@ from functools import partial, wraps
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.files.data_names import Asked
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import Algorithm, set_same_start
@@ -41,7 +42,7 @@ class RunConfig(TrainingOptions, Recordable):
         "digits",
         "data set: a built-in one, your files as text:PATH, folder:PATH or table:PATH[,TARGET], or your function "
         "as module:function",
-        choices.DATASETS,
+        tuple(DATASETS),
         more=True,
     )
     model: str = option(

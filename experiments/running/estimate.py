@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cache
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.network.cluster import read_number
 from aldsgd.support.machine import available_cores
 from experiments.running.configuration import RunConfig
@@ -43,16 +44,6 @@ FUSED_SAMPLE_MS = {
 }
 #: The milliseconds of a worker's pass in the fused engine that are spent in Python, where threads wait for each other.
 PYTHON_MS = 1.0
-#: Training and test samples of each data set.
-SIZES = {
-    "digits": (1438, 359),
-    "mnist": (60000, 10000),
-    "fashionmnist": (60000, 10000),
-    "svhn": (73257, 26032),
-    "cifar10": (50000, 10000),
-    "cifar100": (50000, 10000),
-    "tinyshakespeare": (15680, 1740),
-}
 #: The milliseconds per sample on a GPU, from the float32 steps of an H200 in results/bench/gpu.csv, after subtracting
 #: ``GPU_STEP_SECONDS``. Any other model is assumed to be ``GPU_SPEEDUP`` times as fast as on one core.
 GPU_SAMPLE_MS = {
@@ -105,7 +96,7 @@ def tabulated_workload(config: RunConfig) -> Workload:
 
 def is_predictable(config: RunConfig) -> bool:
     """Return whether the cost of the model and the size of the data are known. They are not for custom ones."""
-    return config.model in SAMPLE_MS and config.dataset in SIZES
+    return config.model in SAMPLE_MS and config.dataset in DATASETS
 
 
 def on_gpu(execution: Execution) -> bool:
@@ -121,7 +112,7 @@ def cores() -> int:
 
 def sample_counts(config: RunConfig) -> tuple[int, int]:
     """Return the numbers of training and test samples of a run; for custom data, placeholders."""
-    train, test = SIZES.get(config.dataset, SIZES["cifar10"])
+    train, test = DATASETS.get(config.dataset, DATASETS["cifar10"]).sizes
     return min(config.train_images or train, train), min(config.validation or config.test_images or test, test)
 
 

@@ -1,8 +1,8 @@
 """The record of a run's configuration, whose hash is the run's key. Loads no torch.
 
 One rule decides what a record holds: a field or an option is recorded if it has an effect and differs from its default.
-A new field or option therefore leaves all existing keys as they are. The exceptions are the names in the three tables
-below, which the keys of stored runs hold even at their defaults. Never add a name to these tables, or remove one.
+A new field or option therefore leaves all existing keys as they are. The exceptions are the names in the tables below,
+which describe the keys of stored runs. Never add a name to these tables, or remove one.
 """
 
 import hashlib
@@ -13,6 +13,7 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.files.data_names import files_hash, own_data, table_parts
 from aldsgd.graphs import Topology, parse
 from aldsgd.method.catalogue import Method, Options
@@ -31,6 +32,8 @@ FIXED_FIELDS = frozenset(
 )
 #: The options that every record holds, as None if its method lacks them.
 COMMON_OPTIONS = ("core", "budget", "weights", "c1", "c2", "p1", "p2", "order", "force_scale", "period", "candidates")
+#: The datasets whose names alone stand in a record. That of a later one also has the hash of its statistics.
+FIXED_DATASETS = ("digits", "mnist", "svhn", "fashionmnist", "cifar10", "cifar100", "tinyshakespeare")
 #: A built-in method -> the options that its records hold whenever they have an effect.
 FIXED_OPTIONS = {
     "acid": "eta_h alpha_tilde",
@@ -189,6 +192,8 @@ class Recordable:
                 hashes["names_content"] = digest(repr(self.names))
         if content := self.data_content:
             hashes["data_content"] = content
+        if self.dataset not in FIXED_DATASETS and (info := DATASETS.get(self.dataset)):
+            hashes["statistics_content"] = digest(repr([info.shape, info.classes, info.sizes, info.mean, info.std]))
         if self.in_virtual_time and self.times.startswith("trace:"):
             hashes["times_content"] = file_hash(self.times.removeprefix("trace:"))
         if self.init is not None:
@@ -227,7 +232,7 @@ class Recordable:
         return relevant_edits(
             self.edits,
             tuple(entry.name for entry, _ in self.parts) if self.method in METHODS else (self.method,),
-            reads_files=self.dataset != "digits",
+            dataset=self.dataset,
             is_asynchronous=self.virtual or self.parts[0][0].asynchronous,
         )
 

@@ -8,8 +8,9 @@ from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any, get_type_hints
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.method.catalogue import Method
-from aldsgd.support.choices import DATASETS, OF_BATCHNORM, UNNORMALISED
+from aldsgd.support.choices import OF_BATCHNORM, UNNORMALISED
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from baselines import discovery as registry

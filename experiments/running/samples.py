@@ -7,7 +7,8 @@ from contextlib import nullcontext
 from dataclasses import replace
 from functools import lru_cache
 
-from aldsgd.data.datasets import SOURCES, Data, content_hash, load
+from aldsgd.data.catalogue import IMAGE_SETS
+from aldsgd.data.datasets import Data, content_hash, load
 from aldsgd.files.data_names import Asked, own_data
 from aldsgd.network.faults import taught
 from aldsgd.records.listings import listed_runs
@@ -95,7 +96,7 @@ _CONTENTS: dict[tuple, str | None] = {}
 
 def in_other_order(config: RunConfig, execution: Execution, stored: str) -> bool:
     """Check whether ``stored`` is the hash that the samples of a run have only in the order of their files."""
-    if config.dataset not in SOURCES or content(config, execution) in (None, stored):
+    if config.dataset not in IMAGE_SETS or content(config, execution) in (None, stored):
         return False
     return content(config, replace(execution, file_order=True)) == stored
 
@@ -117,7 +118,7 @@ def started_in_file_order(
         execution: names the data folder.
         name, preset: the experiment, whose finished runs of other seeds count too.
     """
-    configs = [config for _, _, config in entries if config.dataset in SOURCES]
+    configs = [config for _, _, config in entries if config.dataset in IMAGE_SETS]
     if not configs or execution.file_order:
         return False
     seeds = {seed for _, seed, _ in entries}
@@ -127,7 +128,7 @@ def started_in_file_order(
     hashes = [
         (from_record(run.config | {"method": "dpsgd"}), data_hash(run))
         for run in listed
-        if run.config["dataset"] in SOURCES
+        if run.config["dataset"] in IMAGE_SETS
     ]
     for config in configs:
         run = store.load(record := config.record())

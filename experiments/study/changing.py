@@ -4,6 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
+from aldsgd.data.catalogue import DATASETS, IMAGE_SETS
 from aldsgd.graphs import parse
 from aldsgd.method.schedule import KINDS as SCHEDULES
 from aldsgd.support.errors import ConfigError
@@ -14,7 +15,6 @@ from experiments.shared.comparisons import on_graphs
 from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
 from experiments.study.overrides import (
     COEFFICIENTS,
-    LARGE_IMAGE_SETS,
     PAPER_METHODS,
     Overrides,
     flag_of,
@@ -157,8 +157,8 @@ def with_dataset(config: RunConfig, dataset: str) -> RunConfig:
     """Return the run on another dataset, without the preset's settings that do not fit it."""
     if dataset == config.dataset:
         return config
-    config = config.but(dataset=dataset, augment=config.augment and dataset in ("cifar10", "cifar100"))
-    if dataset in LARGE_IMAGE_SETS:
+    config = config.but(dataset=dataset, augment=config.augment and dataset in DATASETS and DATASETS[dataset].augment)
+    if dataset in IMAGE_SETS:  # the presets take subsets of a fixed size from these
         return config
     return config.but(train_images=None, test_images=None, interim_images=None)
 

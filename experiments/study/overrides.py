@@ -19,8 +19,6 @@ COEFFICIENTS = {
 }
 #: The names that ``--methods`` has for the paper's four methods.
 PAPER_METHODS = ("dpsgd", "matcha", "aldsgd", "aldsgd_matcha")
-#: The presets take subsets of a fixed size from these datasets.
-LARGE_IMAGE_SETS = ("cifar10", "cifar100", "fashionmnist", "mnist", "svhn")
 
 
 def method_options(overrides: Overrides) -> dict[str, Any]:

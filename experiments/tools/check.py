@@ -52,10 +52,9 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
 from aldsgd.support.installation import folder
-from aldsgd.tracking.certified import CERTIFICATE, edits, write_certificate
+from aldsgd.tracking.certified import CERTIFICATE, edits, file_of, write_certificate
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
-from experiments.running.versions.edits import file_of
 
 FOLDER = folder() / "results" / "reference"
 #: Largest difference that float32 makes, and that between processors.
@@ -88,7 +87,7 @@ def main(session: Session) -> None:
 
 def certify(session: Session, *, same_numbers: bool) -> None:
     """Make the present code the unedited code, if the user and the reference trajectories agree that it is."""
-    files = [file_of(edit) for edit in edits(CERTIFICATE)]
+    files = list(dict.fromkeys(map(file_of, edits(CERTIFICATE))))
     for file in files:
         print(f"edited: {file}")
     if files and not same_numbers:

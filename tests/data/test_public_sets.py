@@ -14,7 +14,8 @@ import pytest
 from torchvision import datasets as torchvision_datasets
 
 from aldsgd.data import hub
-from aldsgd.data.datasets import SOURCES, content_hash, load
+from aldsgd.data.catalogue import DATASETS
+from aldsgd.data.datasets import content_hash, load
 from aldsgd.data.sample_order import reference_of
 from aldsgd.support.errors import ConfigError
 from tests.helpers import public_sets as sets
@@ -68,7 +69,7 @@ def test_every_layout_in_every_place_gives_the_standard_order(name, write, root,
 
 @pytest.mark.parametrize("name", NAMES)
 def test_the_shipped_orders_are_permutations(name):
-    reference, source = reference_of(name), SOURCES[name]
+    reference, source = reference_of(name), DATASETS[name]
     assert len(reference.class_names) == source.classes
     for permutation, size in zip(reference.permutations, source.sizes, strict=True):
         np.testing.assert_array_equal(np.sort(permutation), np.arange(size))
@@ -103,7 +104,8 @@ def test_the_order_of_the_files_is_still_available(cifar, root):
 
 def test_the_right_set_is_found_among_others(root, tmp_path, monkeypatch):
     arrays = {name: sets.stand_in(name, monkeypatch, tmp_path) for name in NAMES}
-    for name, repository in hub.REPOSITORIES.items():
+    for name in NAMES:
+        repository = DATASETS[name].repository
         snapshot = root / ".cache/huggingface/hub" / f"datasets--{repository[0].replace('/', '--')}/snapshots/0b27"
         sets.write_parquet(name, sets.shuffled(arrays[name]), snapshot)
     other = [255 - array if array.ndim > 1 else array for array in arrays["cifar10"]]
@@ -143,7 +145,7 @@ def test_swapped_classes_and_altered_images_are_errors(cifar, root):
 
 def test_fashion_mnist_does_not_pass_for_mnist(root, tmp_path, monkeypatch):
     arrays = sets.stand_in("fashionmnist", monkeypatch, tmp_path)
-    monkeypatch.setitem(SOURCES, "mnist", SOURCES["fashionmnist"])
+    monkeypatch.setitem(DATASETS, "mnist", DATASETS["fashionmnist"])
     sets.write_python("fashionmnist", arrays, root)
     assert "contains Fashion-MNIST" in error_of("mnist", root)
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 import paper_tables
-from aldsgd.data.datasets import DATASETS
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.shards import SPLITS
 from aldsgd.data.tasks import CLASSIFICATION, REGRESSION
 from aldsgd.network.clocks import Clock
@@ -373,7 +373,7 @@ def test_names_to_choose_from_are_those_of_what_there_is():
     assert tuple(field.name for field in fields(Clock)) == choices.OF_CLOCK
     homes = {
         "OPTIMIZERS": optimizer.OPTIMIZERS, "PRECISIONS": PRECISIONS, "ENGINES": ENGINES, "MODELS": models.NAMES,
-        "FAULTS": FAULTS, "DEFENCES": DEFENCES, "DATASETS": DATASETS, "AXES": UNITS, "FORMATS": paper_tables.FORMATS,
+        "FAULTS": FAULTS, "DEFENCES": DEFENCES, "AXES": UNITS, "FORMATS": paper_tables.FORMATS,
         "OF_TABLES": [task.name for task in (CLASSIFICATION, REGRESSION)],
     }  # fmt: skip
     assert {name: tuple(home) for name, home in homes.items()} == {name: getattr(choices, name) for name in homes}

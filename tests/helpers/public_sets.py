@@ -15,7 +15,7 @@ import pyarrow.parquet as pq
 from PIL import Image
 
 from aldsgd.data import formats, sample_order
-from aldsgd.data.datasets import SOURCES
+from aldsgd.data.catalogue import DATASETS, DatasetInfo
 from aldsgd.data.sample_order import Split
 from aldsgd.files.idx import IDX_FILES
 
@@ -37,12 +37,11 @@ def write_reference(path, splits, class_names):
 def accept_any_images(monkeypatch, folder):
     """Let images of any number and content pass for the public data sets."""
     monkeypatch.setattr(sample_order, "ORDERS", folder / "orders")
-    for name, source in SOURCES.items():
-        monkeypatch.setitem(SOURCES, name, replace(source, sizes=None))
+    monkeypatch.setattr(DatasetInfo, "check_sizes", lambda *_: None)
 
 
 def class_names(name):
-    return [f"class_{label:02d}" for label in range(SOURCES[name].classes)]
+    return [f"class_{label:02d}" for label in range(DATASETS[name].classes)]
 
 
 def stand_in(name, monkeypatch, folder):
@@ -50,7 +49,7 @@ def stand_in(name, monkeypatch, folder):
 
     As in CIFAR-100, one image occurs twice in a class, and another occurs in two classes.
     """
-    source, generator = SOURCES[name], np.random.default_rng(0)
+    source, generator = DATASETS[name], np.random.default_rng(0)
     sizes = (5 * source.classes, source.classes) if source.classes == 10 else (200, 100)
     arrays = []
     for size in sizes:
@@ -61,7 +60,7 @@ def stand_in(name, monkeypatch, folder):
         folder / "orders" / f"{name}.npz", [Split.of(*arrays[:2]), Split.of(*arrays[2:])], class_names(name)
     )
     monkeypatch.setattr(sample_order, "ORDERS", folder / "orders")
-    monkeypatch.setitem(SOURCES, name, replace(source, sizes=sizes))
+    monkeypatch.setitem(DATASETS, name, replace(source, sizes=sizes))
     return arrays
 
 
@@ -85,7 +84,7 @@ def _batches(name, arrays):
 
 def write_python(name, arrays, root):
     """Write torchvision's layout, and return its folder. So do the other writers."""
-    folder = root / SOURCES[name].torchvision_folder
+    folder = root / DATASETS[name].torchvision_folder
     folder.mkdir(parents=True)
     if name not in formats.BATCHES:
         for file, array in zip(IDX_FILES, arrays, strict=True):

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from aldsgd.support import installation
 from aldsgd.tracking import source
+from aldsgd.tracking.certified import concerns_dataset, file_of
 from aldsgd.tracking.imports import imported_files
 from baselines import discovery
 
@@ -18,13 +19,8 @@ _INDIRECT_IMPORT = re.compile(
 )
 
 
-def file_of(edit: str) -> str:
-    """Return the file of an entry "FILE:HASH"."""
-    return edit.partition(":")[0]
-
-
 def relevant_edits(
-    edits: Sequence[str], methods: tuple[str, ...], *, reads_files: bool, is_asynchronous: bool
+    edits: Sequence[str], methods: tuple[str, ...], *, dataset: str, is_asynchronous: bool
 ) -> tuple[str, ...]:
     """Return the edits that may change the numbers of a run of these methods."""
 
@@ -33,10 +29,10 @@ def relevant_edits(
             used = _files_of(methods)
             return used is None or file in used
         if file.startswith("aldsgd/files/") and file != "aldsgd/files/holdout.py":  # which also selects subsets
-            return reads_files
+            return dataset != "digits"
         return is_asynchronous or not file.startswith("aldsgd/asynchronous/")
 
-    return tuple(edit for edit in edits if matters(file_of(edit)))
+    return tuple(edit for edit in edits if matters(file_of(edit)) and concerns_dataset(edit, dataset))
 
 
 def parts_decided_by(files: Collection[str]) -> list[str]:

@@ -17,13 +17,13 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
-from aldsgd.tracking.certified import edits
+from aldsgd.tracking.certified import edits, file_of
 from aldsgd.tracking.opened_files import INPUTS_FILE
 from baselines import discovery
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.options import Execution
 from experiments.running.record import named_code
-from experiments.running.versions.edits import file_of, relevant_edits
+from experiments.running.versions.edits import relevant_edits
 from experiments.running.versions.matching import Stored, Version, kinds_of, version_of
 from experiments.running.versions.users_code import code_of_edits, code_on_disk, file_options
 
@@ -67,8 +67,8 @@ def _with_version(config: RunConfig) -> RunConfig:
     version = version_of("edits", config)
     if version.key_hash in version.code.earlier_hashes:
         return config
-    renamed = (f"{file_of(edit)}:{version.key_hash}" if file_of(edit) in files else edit for edit in config.edits)
-    return replace(config, edits=tuple(renamed))
+    renamed = {edit: f"{edit.rpartition(':')[0]}:{version.key_hash}" for edit in config.edits if file_of(edit) in files}
+    return replace(config, edits=tuple(renamed.get(edit, edit) for edit in config.edits))
 
 
 def _with_stored_paths(config: RunConfig, store: RunStore) -> RunConfig:
@@ -166,7 +166,7 @@ def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
     edited = relevant_edits(
         edits(),
         (method, *wrapped),
-        reads_files=record.get("dataset") != "digits",
+        dataset=str(record.get("dataset")),
         is_asynchronous="virtual_s" in run.final or bool(record.get("real")),
     )
     if _subject("edits", {"edits": edited}) != _subject("edits", record):
