@@ -74,19 +74,24 @@ def open_page(browser):
 
 
 def logged_accuracies(**wanted):
-    """Return the final accuracies of the full-size run with this configuration, read without the project's code."""
+    """Return the final accuracies (%) of the full-size runs with this configuration, with a row per seed.
+
+    They are read without the project's code.
+    """
+    seeds = []
     for path in (ROOT / "results/runs").glob("cifar10-*.json"):
         config = json.loads(path.read_text())["config"]
-        if (wanted | {"model": "resnet50_narrow", "epochs": 200, "seed": 0}).items() <= config.items():
+        if (wanted | {"model": "resnet50_narrow", "epochs": 200}).items() <= config.items():
             log = pd.read_csv(path.with_suffix(".csv")).dropna(subset="worker").query("epoch == 200")
-            return {int(row.worker): f"{100 * row.test_accuracy:.1f}" for row in log.itertuples()}
-    return {}
+            seeds.append({int(row.worker): 100 * row.test_accuracy for row in log.itertuples()})
+    return pd.DataFrame(seeds)
 
 
 @pytest.mark.parametrize(
     ("level", "base", "graphs"),
     [
         ("100", "dpsgd_released", 1),
+        ("100", "dpsgd_released", 2),
         ("100", "matcha", 1),
         ("53.8", "dpsgd_released", 2),
         ("53.8", "matcha", 3),
@@ -107,13 +112,21 @@ def test_a_state_shows_the_checkers_groups_and_the_logged_accuracies(level, base
     logs = logged_accuracies(method=base, **run), logged_accuracies(method="aldsgd", core=base, **run)
     expected = [
         [str(worker), str(len(group)), f"{100 - 12.64 * (len(group) / 2) ** -0.443:.1f}"]
-        + [log.get(worker, "\N{EN DASH}") for log in logs]
         for group in groups
         for worker in group
     ]
-    assert sorted(row[:5] for row in state.locator("tbody tr").evaluate_all(CELLS)) == sorted(expected)
+    rows = {row[0]: row for row in state.locator("tbody tr, tfoot tr").evaluate_all(CELLS)}
+    assert [rows[worker][:3] for worker, *_ in expected] == expected and len(rows) == 10
+    for column, log in enumerate(logs, start=3):
+        if log.empty:
+            assert {row[column] for row in rows.values()} == {"\N{EN DASH}"}
+        else:
+            means = log.assign(mean=log.mean(axis=1), worst=log.min(axis=1)).mean().rename(str).to_dict()
+            assert {name: float(row[column]) for name, row in rows.items()} == pytest.approx(means, abs=0.0501)
+    counts = re.findall(r"(\d+) full-size run", state.locator(".status").inner_text())
+    assert counts == [str(len(log)) for log in logs if len(log)]
     assert "predicted" in state.locator("thead").inner_text()
-    assert ("No full-size run" in state.inner_text()) == (not any(logs))
+    assert ("No full-size run" in state.inner_text()) == all(log.empty for log in logs)
 
 
 def test_the_controls_and_the_folded_results_work_with_the_keyboard(ours, open_page):
