@@ -19,7 +19,7 @@ from experiments.running.command import plain_warnings
 from experiments.shared.forked import reporting
 from experiments.study.catalogue import BUNDLED, folder_for
 from experiments.study.lookup import loading_once
-from experiments.study.results import Results
+from experiments.study.results import Results, describe_missing
 from figures import style
 from figures.options import OWN_FIGURES, parser
 from figures.sheets import requested
@@ -50,8 +50,7 @@ def title(runs: Results) -> str:
     said = brief([runs])
     seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else "mean and 95\xa0% interval"
     smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
-    missing = f"; {len(runs)} of {len(runs) + runs.num_missing} runs measured" if runs.num_missing else ""
-    return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
+    return f"{style.verbatim(said)}{smoke}: {seeds}\n{describe_missing(runs.rows)}".rstrip()
 
 
 def categories(axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[Interval | None]], value: str) -> None:

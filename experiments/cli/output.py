@@ -91,7 +91,7 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
 def show(study: Study, results: Results, destination: Destination) -> None:
     """Print the table of results that have runs, and leave its files to ``write_pending``."""
     try:
-        table = study.table(results)
+        table = study.make_table(results)
     except ImportError as error:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return

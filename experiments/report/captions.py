@@ -47,7 +47,6 @@ FOR_PRINT = {
     r"Preset paper uses": "These runs use",
     r"Preset (mid|long) uses": "These runs use",
     r"This preset is": "This is",
-    r" \d+ of \d+ runs are complete; the rest is not measured\.": "",
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
     r"; docs/\w+\.md has the measurement": "",
     r" \(`experiments\.\w+`\)": "",
@@ -187,7 +186,5 @@ def title_of(results: Results) -> str:
 
 
 def caption(runs: Results, *sentences: str) -> str:
-    """The caption of a table that may be of some of its runs only."""
-    complete = f"{len(runs)} of {len(runs) + runs.num_missing} runs are complete; the rest is not measured."
-    partial = complete if runs.num_missing else ""
-    return " ".join(part for part in (f"{runs.name}: {setting(runs)}", partial, *sentences) if part)
+    """Return the name and the setting of some runs, followed by the sentences."""
+    return " ".join(part for part in (f"{runs.name}: {setting(runs)}", *sentences) if part)

@@ -16,7 +16,7 @@ from experiments.running.configuration import RunConfig, linked
 from experiments.shared.trials import Trial
 from experiments.study.lookup import list_entries, load_rows, remembered
 from experiments.study.overrides import Overrides
-from experiments.study.results import Results, Row
+from experiments.study.results import Results, Row, describe_missing
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
@@ -214,7 +214,12 @@ class Study:
 
     def recorded_table(self, folder: Path | str, preset: str | None = None) -> Any:
         """Return the table of a results folder."""
-        return self.table(self.load(folder, preset))
+        return self.make_table(self.load(folder, preset))
+
+    def make_table(self, results: Results) -> Any:
+        """Return ``table`` with a caption that counts the missing runs, whose rows and columns it may leave out."""
+        table, missing = self.table(results), describe_missing(results.rows)
+        return table._replace(caption=f"{table.caption} {missing}") if missing else table
 
 
 def first_with_enough_runs(candidates: Iterable[Results]) -> Results:

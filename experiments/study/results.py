@@ -14,7 +14,7 @@ import numpy as np
 
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
@@ -116,6 +116,24 @@ class Row:
 
 
 NO_ROW = Row(ListedTrial("", "", {}), (), {})
+
+
+def distinct_runs(rows: Iterable[Row]) -> list[tuple[Row, int]]:
+    """Return the row and the seed of each planned run. A run that several rows share appears once."""
+    runs: dict[tuple[str, int], tuple[Row, int]] = {}
+    for row in rows:
+        name = row.label if isinstance(row.trial, ListedTrial) else row.config.key
+        runs |= {(name, seed): (row, seed) for seed in row.seeds}
+    return list(runs.values())
+
+
+def describe_missing(rows: Sequence[Row]) -> str:
+    """Return the sentence with which a caption counts the missing runs of these rows, or "" if there are none."""
+    if not any(row.missing_seeds for row in rows):
+        return ""
+    planned = distinct_runs(rows)
+    missing = sum(seed not in row.runs for row, seed in planned)
+    return f"Incomplete: {missing} of {amount(len(planned), 'planned run')} {'is' if missing == 1 else 'are'} missing."
 
 
 @dataclass(frozen=True)

@@ -76,6 +76,13 @@ class Sweep:
         """The settings that differ between the points and the default."""
         return list(self.default.values)
 
+    @property
+    def compared_rows(self) -> list[Row]:
+        """The rows that the settings affect, with their defaults and baselines, whether or not they have runs."""
+        affected = (series for series in _align(self.default, self.points) if series.affected)
+        outcomes = (outcome for series in affected for outcome in series.outcomes)
+        return [row for outcome in outcomes for row in (outcome.row, outcome.baseline) if row]
+
     @cached_property
     def series(self) -> list[Series]:
         """The rows that the settings affect, if they have a recorded seed in common with the default."""

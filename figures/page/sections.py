@@ -129,7 +129,7 @@ class Writer:
         return _Part(name, table, command, figures, files, {run.key for results in shown for *_, run in results})
 
     def _table_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
-        return self._part(name, study.table(results), command, figures, results.without_missing_rows())
+        return self._part(name, study.make_table(results), command, figures, results.without_missing_rows())
 
     def _draw_for_phones(self, study: Study, results: Results) -> str:
         """Draw a ``FIGURE`` in the layout of one column, whose text can be read on a narrow screen."""

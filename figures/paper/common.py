@@ -27,7 +27,7 @@ from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
-from experiments.study.results import Measure, Results, Row
+from experiments.study.results import Measure, Results, Row, describe_missing
 from figures import source_data, style
 from figures.style import ends, within_percent
 
@@ -71,17 +71,23 @@ class PaperFigure:
     study: str
     plot: Callable[[Results], Figure]
 
+    def _captioned(self, results: Results) -> Figure:
+        """Plot the results, and count in the caption the missing runs, whose curves and panels are left out."""
+        figure = self.plot(results)
+        style.caption(figure, describe_missing(results.rows))
+        return figure
+
     def make(self, results: Results, width: float = style.PAGE_WIDTH) -> Figure:
         """Return the matplotlib figure, for example to change it in a notebook."""
         with paper_sheet(results, width):
-            figure = self.plot(results)
+            figure = self._captioned(results)
             style.tidy(figure)
             figure.draw_without_rendering()  # creates the ticks while the style sheet applies
             return figure
 
     def save(self, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
         with paper_sheet(results, width):
-            return style.save(self.plot(results), stem)
+            return style.save(self._captioned(results), stem)
 
     def draw(self, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
         """Draw from a results folder, and return the files written. Raises MissingRuns if it has no run."""

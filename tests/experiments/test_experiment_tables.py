@@ -178,7 +178,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
                 (root / "runs" / path.name).write_bytes(path.read_bytes())
         write_experiment(root, name, "smoke", [(label, seed, run.config) for label, seed, run in entries])
         assert (
-            f"2 of {len(entries)} runs are complete; the rest is not measured" in paper_tables.table(name, root).caption
+            f"{len(entries) - 2} of {len(entries)} planned runs are missing" in paper_tables.table(name, root).caption
         )
         (draw,) = figures.figures_named(root, name)
         assert draw(root, tmp_path, style.COLUMN_WIDTH)

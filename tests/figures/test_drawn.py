@@ -125,7 +125,7 @@ def test_a_preset_can_be_chosen_and_the_caption_is_a_file(tmp_path):
     written = all_figures.draw(tmp_path, tmp_path, only=["alone.cpu"])
     assert [path.name for path in written] == ["alone.cpu.pdf", "alone.cpu.png"]
     caption = (tmp_path / "alone.cpu.caption.txt").read_text(encoding="utf-8")
-    assert "4 workers" in caption and "1 of 2 runs measured" in caption
+    assert "4 workers" in caption and "1 of 2 planned runs is missing" in caption
     with pytest.raises(ConfigError, match="no runs of preset paper .* it has: cpu, mid"):
         all_figures.draw(tmp_path, tmp_path, only=["alone.paper"])
 

@@ -15,7 +15,7 @@ from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
 from experiments.study.measures import VALUES
 from experiments.study.overrides import shareable, symbol
-from experiments.study.results import Row
+from experiments.study.results import Row, describe_missing
 from experiments.study.sweep import CODE, Outcome, Series, Sweep
 
 WORKERS = ("mean", "worst")
@@ -118,6 +118,7 @@ def describe_sweep(sweep: Sweep) -> str:
         wording.DIGITS if configs[0].dataset == "digits" else scale,
         f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
         *wording.comparison_notes(sweep.default.results),
+        describe_missing(sweep.compared_rows),
         _borrowed_note(outcomes),
         _rounding_note(sweep, outcomes),
     ]

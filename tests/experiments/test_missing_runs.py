@@ -1,0 +1,82 @@
+"""No table, figure or page hides that runs are missing, and no rerun on other data is judged."""
+
+import json
+
+import pytest
+
+import paper_tables
+from experiments import sparsity
+from experiments.report.paper.effect import effect_table
+from experiments.report.rerun import rerun_table
+from experiments.running.configuration import RunConfig
+from experiments.study.catalogue import paper_studies
+from experiments.study.sweep import make_sweep
+from figures.all import draw
+from figures.common import script
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+
+def record_first(study, folder, count, **selection):
+    """Record the first runs of a study, as an interrupted command does. Return the number of planned runs."""
+    configs = {run.config.key: run.config for run in study.planned_runs("smoke", **selection)}
+    for config in list(configs.values())[:count]:
+        write_run(folder, config, [0.5] * 8)
+    return len(configs)
+
+
+@pytest.mark.parametrize("study", paper_studies(), ids=lambda study: study.name)
+def test_every_format_of_a_table_counts_the_missing_runs(study, tmp_path):
+    planned = record_first(study, tmp_path, 3)
+    for layout, width in (("markdown", 7), ("csv", 7), ("latex", 7), ("latex", 3.15)):
+        text = paper_tables.render(study.output, tmp_path, layout, width)
+        assert f"{planned - 3} of {planned} planned runs are missing" in " ".join(text.split())
+
+
+def test_a_complete_table_and_a_table_that_lacks_only_one_seed(tmp_path):
+    planned = record_first(sparsity.STUDY, tmp_path / "one less", -1)
+    assert f"1 of {planned} planned runs is missing" in paper_tables.render("paper_sparsity", tmp_path / "one less")
+    record_first(sparsity.STUDY, tmp_path / "all", planned)
+    assert "missing" not in paper_tables.render("paper_sparsity", tmp_path / "all")
+
+
+def test_the_effect_of_a_setting_counts_the_runs_of_the_rows_that_it_leaves_out(tmp_path):
+    study, selection = sparsity.STUDY, {"methods": ["dpsgd"]}
+    planned = record_first(study, tmp_path, None, overrides=selection)
+    record_first(study, tmp_path, 1, overrides=selection | {"lr": 0.123})
+    default, changed = (
+        study.load(tmp_path, "smoke", overrides=each) for each in (selection, selection | {"lr": 0.123})
+    )
+    assert f"{planned - 1} of {2 * planned} planned runs" in effect_table(make_sweep(default, [changed])).caption
+
+
+@pytest.mark.long
+def test_the_figures_and_the_page_count_as_show_does(tmp_path, capsys):
+    runs, out = tmp_path / "runs", tmp_path / "out"
+    planned = record_first(sparsity.STUDY, runs, 20)
+    shown = run_study(sparsity, "--preset", "smoke", "--show", "--results", runs, "--out", out / "show").out
+    assert f" {planned - 20} runs" in shown
+    for name, options in (("figures", ["--only", "sparsity"]), ("page", ["--page"])):
+        assert script("all", draw, [*options, "--results", str(runs), "--out", str(out / name)]) == 0
+    figures = "show/paper_sparsity_smoke", "figures/paper_sparsity", "page/paper_sparsity"
+    captions = [f"{figure}.caption.{kind}" for figure in figures for kind in ("txt", "tex")]
+    for name in (*captions, "show/paper_sparsity_smoke.tex", "page/index.html", "page/tables.tex"):
+        assert f"{planned - 20} of {planned} planned runs" in (out / name).read_text(encoding="utf-8"), name
+
+
+def record_on_data(folder, config, content):
+    write_run(folder, config, [0.5 + config.seed / 100] * 8)
+    (path,) = folder.glob(f"runs/*{config.key}.json")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"extra": {"content": {"data": content}}}))
+
+
+@pytest.mark.parametrize("our_hash", ["a" * 16, None])
+@pytest.mark.parametrize("your_hash, cells", [("a" * 16, ["+0.00", "yes"]), ("b" * 16, ["other data"])])
+def test_a_rerun_on_another_copy_of_the_data_gets_no_difference_and_no_verdict(our_hash, your_hash, cells, tmp_path):
+    config, other = RunConfig(method="dpsgd", epochs=4), RunConfig(method="matcha", epochs=4)
+    for seed in range(3):
+        record_on_data(tmp_path / "ours", config.but(seed=seed), our_hash)
+    record_on_data(tmp_path / "ours", other, "a" * 16)
+    record_on_data(tmp_path / "yours", config, your_hash)
+    table = rerun_table([("D-PSGD", 0, config), ("MATCHA", 0, other)], tmp_path / "yours", tmp_path / "ours")
+    assert table.text[1][4::2] == cells and ("copy of the dataset" in table.caption) == (len(cells) == 1)
