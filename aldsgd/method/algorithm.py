@@ -79,6 +79,9 @@ class Algorithm:
         if "__init__" in vars(cls):
             cls.__init__ = remembers(cls.__init__)  # type: ignore[method-assign]
 
+    def finish_construction(self) -> None:
+        """Check the method. This is called after the outermost constructor, when a subclass has all its attributes."""
+
     def __repr__(self) -> str:
         """Return the class and its graphs, such as "ALDSGD(DPSGD(ring, 8 workers))"."""
         graphs = getattr(self, "graphs", ())
@@ -104,8 +107,8 @@ class Algorithm:
 
         Args:
             step: The result of ``self.step(t)``.
-            state: The models ``state.x`` and the method's own tensors. ``state.losses`` (w,) are the mini-batch losses,
-                and ``state.sizes`` are the sizes of the model's tensors.
+            state: The models ``state.x`` and the method's own tensors. ``state.t`` is the step, counted from 0.
+                ``state.losses`` (w,) are the mini-batch losses, and ``state.sizes`` the sizes of the model's tensors.
             gradients: The gradients (w, P), including weight decay, of this process's workers that have data. Their
                 rows come first in ``state.x``.
             local: The local optimizer (``aldsgd.workers.optimizer.LocalRule``). ``local(direction)`` takes a step with
@@ -198,10 +201,12 @@ class Wrapper(Algorithm):
             self.draw, self.shared = core.draw, core.shared
         #: ``around``, the same object for equal steps.
         self.changed = lru_cache(MOST_STEPS)(self.around)
+
+    def finish_construction(self) -> None:
         self.step(0)
         if self.positive:
             for exchange in self.core.step(0).exchanges:
-                warn_of_negative(name, exchange)
+                warn_of_negative(type(self).__name__, exchange)
 
     def __setattr__(self, name: str, value: Any) -> None:
         """Clear the cache of steps, so that an attribute that changes during a run applies from the next step."""

@@ -14,8 +14,9 @@ from inspect import Parameter, signature
 from typing import Any, NamedTuple
 
 from aldsgd.graphs import Rotation, Topology, parse_set
+from aldsgd.method.overrides import preset_attributes
 from aldsgd.method.schedule import KINDS, Schedule
-from aldsgd.support.as_python import scalar, takes_scalars
+from aldsgd.support.as_python import ours, scalar, takes_scalars
 from aldsgd.support.errors import ConfigError, brief, checked_choice
 
 
@@ -101,20 +102,41 @@ def check_options(arguments: Iterable[Parameter], given: Mapping[str, Any]) -> N
 
 
 def remembers(constructor: Callable) -> Callable:
-    """A constructor that checks its options, and keeps in ``made_with`` all that it was given, by name: what tells one
-    run from another, whatever a version makes of it. Those of this package take single numbers of any library."""
-    ours = (constructor.__module__ or "").partition(".")[0] == "aldsgd"
-    taken, made = signature(constructor), takes_scalars(constructor) if ours else constructor
+    """Wrap the constructor of a method, so that it checks its options and keeps its arguments by name.
+
+    ``made_with`` gets the arguments of the outermost constructor, which identify a run. A user's class also keeps
+    those of all its constructors in ``own_arguments``, and those that reached ours in ``base_arguments``. Our
+    constructors take single numbers of any library.
+    """
+    is_ours = (constructor.__module__ or "").partition(".")[0] == "aldsgd"
+    taken, made = signature(constructor), takes_scalars(constructor) if is_ours else constructor
 
     @wraps(constructor)
     def called(self: Any, *values: Any, **named: Any) -> None:
+        is_outermost, arguments = "made_with" not in vars(self), {}
         with contextlib.suppress(TypeError):  # which the constructor itself raises
             given = taken.bind(self, *map(scalar, values), **{k: scalar(value) for k, value in named.items()})
             check_options(taken.parameters.values(), given.arguments)
-            if "made_with" not in vars(self):  # that of a class before those that it is derived from
-                given.apply_defaults()
-                self.made_with = dict(list(given.arguments.items())[1:])
+            given.apply_defaults()
+            arguments = dict(list(given.arguments.items())[1:])
+        if is_outermost:
+            self.made_with = arguments
+        preset = {}
+        if not ours(type(self)):
+            kept = "base_arguments" if is_ours else "own_arguments"
+            if is_ours and kept not in vars(self):
+                names = (one.name for one in taken.parameters.values() if Option.of(one) or one.name == "seed")
+                preset = preset_attributes(self, {name: arguments[name] for name in names if name in arguments})
+            vars(self)[kept] = arguments | vars(self).get(kept, {})
         made(self, *values, **named)
+        for name, value in preset.items():
+            if vars(self).get(name, value) != value:
+                raise ConfigError(
+                    f"{type(self).__name__}.{name} is overwritten by the argument {name} of its base class; pass "
+                    f"{name}=... to super().__init__, or choose another name"
+                )
+        if is_outermost:
+            self.finish_construction()
 
     return called
 

@@ -36,7 +36,8 @@ def advance(
 
     Args:
         step: ``algorithm.step(t)``.
-        network: Where the workers live: a ``LocalNetwork``, or a ``ProcessNetwork`` for several processes.
+        network: Where the workers live: a ``LocalNetwork``, or a ``ProcessNetwork`` for several processes. Its ``step``
+            must be t.
         state: ``x`` (w + c, P), the models of the hosted workers and centres, and the method's own tensors. If the step
             judges by them, it also has ``second`` (w,), the losses of the second mini-batches or the shared samples, or
             ``receiver``: (positions of hosted workers, models) -> losses (E,) on each worker's next mini-batch.
@@ -45,6 +46,8 @@ def advance(
         losses: The mini-batch losses (w,).
     """
     state.losses = losses
+    if "t" not in algorithm.state:
+        state.t = network.step
     scores = LeaderScores(network, step, state)
     held = algorithm.follows_gradients and getattr(local, "lost", False)
     for exchange in step.exchanges if held else algorithm.update(step, state, gradients, local):

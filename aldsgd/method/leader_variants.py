@@ -25,7 +25,7 @@ These arguments of ``ALDSGD`` select them:
 """
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import islice
 from types import SimpleNamespace
@@ -34,19 +34,25 @@ from typing import TYPE_CHECKING, Any
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.cautions import warn_caller
 from aldsgd.method.defaults import keep_seed
+from aldsgd.method.leaders import CHOICES, Choice, Leaders, OwnLeaders, takes_step
+from aldsgd.method.overrides import check_nothing_is_ignored, check_spelling, is_overridden, names_read_by
 from aldsgd.method.step import DRAWS, Exchange, Rule, Step
 from aldsgd.support.errors import ConfigError, checked_numbers
 from aldsgd.support.streams import rng
+from aldsgd.tracking.certified import is_edited
 
 if TYPE_CHECKING:
     from torch import Tensor
 
-    from aldsgd.method.neighbourhood import Neighbourhood
+    from aldsgd.method.neighbourhood import Neighbourhood, Neighbours
 
 COEFFICIENTS = ("c1", "c2", "p1", "p2")
 #: The weight of the past in the running average of the losses.
 MEMORY = 0.9
 _STATE_OF_JUDGE = {"average": ("total", "weight", "average"), "gradient": ("gradient",)}
+_FUNCTIONS_OF_STEP = ("coefficients_at", "share_at", "vary")
+#: An edit of these files is treated like a user's subclass.
+_FILES = ("aldsgd/al_dsgd.py", "aldsgd/method/leader_variants.py")
 #: The steps at which a record keeps the values of a function of the step.
 _SAMPLED_STEPS = (0, *(2**k for k in range(15)))
 
@@ -60,6 +66,8 @@ class Variants(Wrapper):
     #: The further fields of ``Following``, or nothing if the leader is selected as in the paper.
     parts: dict[str, Any] = {}
     seed: int
+    loss_leader: Choice
+    degree_leader: Choice
 
     def choose_variant(
         self,
@@ -71,14 +79,11 @@ class Variants(Wrapper):
         share: Callable[[int], float] | None,
         shared: int,
     ) -> None:
-        c1, c2, p1, p2 = self.coefficients_at(0)
-        self.coefficients = {"c1 + c2": c1 + c2, "p1 + p2": p1 + p2}
-        for names, total in self.coefficients.items():
-            if total > 1:
-                warn_caller(f"{names} = {total:g} is more than 1: the rest of the row gets a negative weight")
+        check_spelling(type(self))
         self.judge, self.share = judge, share
-        keep_seed(self, seed, is_random=judge == "random")
-        self.tells_time = bool(self.scheduled_arguments())
+        keep_seed(
+            self, seed, is_random=judge == "random" or self.has_own_leaders or "seed" in names_read_by(type(self))
+        )
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)
         if self.order == "printed" and (self.parts or share):
@@ -91,6 +96,42 @@ class Variants(Wrapper):
             self.own = dict.fromkeys(_STATE_OF_JUDGE[judge], "number")
             self.update = self.remembering  # type: ignore[method-assign]
 
+    def finish_construction(self) -> None:
+        check_nothing_is_ignored(self)
+        self.tells_time = self.tells_time or self._has_schedule() or any(map(takes_step, self._choices()))
+        c1, c2, p1, p2 = self.coefficients_at(0)
+        totals = {"c1 + c2": c1 + c2, "p1 + p2": p1 + p2}
+        self.coefficients = {**self.coefficients, **totals}
+        for names, total in totals.items():
+            if total > 1:
+                warn_caller(f"{names} = {total:g} is more than 1: the rest of the row gets a negative weight")
+        super().finish_construction()
+
+    @property
+    def has_own_leaders(self) -> bool:
+        """Whether a user's code chooses one of the leaders."""
+        return any(is_overridden(self, name) for name in CHOICES)
+
+    def _has_schedule(self) -> bool:
+        return bool(self.scheduled_arguments()) or any(is_overridden(self, name) for name in _FUNCTIONS_OF_STEP)
+
+    def may_depend_on_step(self) -> bool:
+        """Return whether ``around`` needs the step t, as any user's code may. Otherwise its results are cached."""
+        is_users_code = is_overridden(self, "around") or is_edited(*_FILES)
+        return self._has_schedule() or self.has_own_leaders or is_users_code and takes_step(self.around)
+
+    def _choices(self) -> tuple[Choice, Choice]:
+        if (selection := self.parts.get("selection", "argmin")) == "argmin":
+            return self.loss_leader, self.degree_leader
+        return SoftLeader(self.parts["sharpness"], by_rank=selection == "rank"), self.degree_leader
+
+    def leaders_at(self, t: int) -> Leaders:
+        """Return what chooses the leaders at step t."""
+        choices = self._choices()
+        if not (self.has_own_leaders or is_edited(*_FILES)):
+            return Leaders(*choices)
+        return OwnLeaders(*choices, tuple(t if takes_step(choice) else None for choice in choices), self.seed, t)
+
     def scheduled_arguments(self) -> dict[str, Callable[[int], float]]:
         """Return the arguments that are functions of the step, by name."""
         return {name: value for name in (*COEFFICIENTS, "share") if callable(value := getattr(self, name))}
@@ -99,7 +140,7 @@ class Variants(Wrapper):
         """Return the factor of all coefficients at step t, which is 1 in the paper."""
         return self.share(t) if self.share else 1.0
 
-    def coefficients_at(self, t: int) -> list[float]:
+    def coefficients_at(self, t: int) -> Sequence[float]:
         """Return c1, c2, p1 and p2 at step t."""
         given = {name: getattr(self, name) for name in COEFFICIENTS}
         values = {f"{name}({t})": float(value(t) if callable(value) else value) for name, value in given.items()}
@@ -151,9 +192,13 @@ class Variants(Wrapper):
 
 @dataclass(frozen=True)
 class Following:
-    """The matrix C with a soft selection in place of S_N, plus a shift toward the leader."""
+    """The matrix C plus a shift toward the leader.
 
-    #: The paper's rule, an ``aldsgd.al_dsgd.Averaging``.
+    Attributes:
+        paper: An ``aldsgd.al_dsgd.Averaging``.
+        selection, sharpness: What its leaders stand for. Checkpoints of formats 2 and 3 hold a hash of them.
+    """
+
     paper: Any
     selection: str = "argmin"
     sharpness: float = 0.0
@@ -161,21 +206,30 @@ class Following:
 
     def rows(self, hood: "Neighbourhood", losses: Any, lr: "float | Tensor") -> "Tensor":
         W = self.paper.W.rows(hood, losses, lr)
-        S_N, S_tau = self.paper.selections(hood, losses)
-        if self.selection != "argmin":
-            S_N = self._soft_selection(hood, losses, W)
+        S_N, S_tau = self.paper.leaders(hood, losses, W, self.paper.candidates)
         return self.paper.C(W, S_N, S_tau) + self.shift * (S_N - hood.gossip(1 / (1 + hood.own_degree)))
 
-    def _soft_selection(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor") -> "Tensor":
-        positive = W.clamp(min=0)
-        score = hood.of_candidates(losses.double(), losses, self.paper.candidates).masked_fill(positive == 0, math.inf)
-        if self.selection == "rank":
-            score = hood.ranks(score).masked_fill(score.isinf(), math.inf)
-        least, largest = hood.extreme(score, "amin"), hood.extreme(score.masked_fill(score.isinf(), -math.inf), "amax")
-        above = ((score - least) / (largest - least)).nan_to_num(0.0, posinf=0.0)
+
+@dataclass(frozen=True)
+class SoftLeader:
+    """The ``loss_leader`` of the selections "soft" and "rank"."""
+
+    sharpness: float
+    by_rank: bool
+
+    def __call__(self, table: "Neighbours") -> "Tensor":
+        import torch
+
+        positive = table.W.clamp(min=0)
+        is_barred = ~table.is_candidate | (positive == 0)
+        scores = table.losses.masked_fill(is_barred, math.inf)
+        if self.by_rank:
+            scores = torch.searchsorted(scores.sort(dim=1).values, scores).double().masked_fill(is_barred, math.inf)
+        above = scores - scores.amin(dim=1, keepdim=True)
+        above = (above / above.masked_fill(is_barred, 0.0).amax(dim=1, keepdim=True)).nan_to_num(0.0, posinf=0.0)
         # exp(...) - 1 is exactly 0 at sharpness 0, and is set to -1 for the workers that cannot lead.
-        tilt = (-self.sharpness * above).expm1().masked_fill(score.isinf(), -1.0)
-        mass = hood.sums(positive)
-        total = 1 + hood.sums(positive * tilt) / mass
-        followed = (positive * (1 + tilt) / total).where(total > 0, hood.itself * mass)
-        return W + (followed - positive)
+        tilt = (-self.sharpness * above).expm1().masked_fill(is_barred, -1.0)
+        mass = positive.sum(dim=1, keepdim=True)
+        total = 1 + (positive * tilt).sum(dim=1, keepdim=True) / mass
+        itself = table.one_hot(torch.zeros_like(table.workers[:, 0]))
+        return table.W + ((positive * (1 + tilt) / total).where(total > 0, itself * mass) - positive)

@@ -1,6 +1,7 @@
 """Who hears whom at one step, as flat tables on which a method writes its row coefficients."""
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 
 import numpy as np
@@ -9,6 +10,32 @@ from torch import Tensor
 
 from aldsgd.graphs.links import Links
 from aldsgd.support.errors import ConfigError
+
+
+@dataclass(frozen=True)
+class Neighbours:
+    """The table from which ``loss_leader`` and ``degree_leader`` of ``ALDSGD`` choose.
+
+    Each tensor has shape (n, k), with one row per worker. Column 0 is the worker itself, and its neighbours at this
+    step follow. Shorter rows are padded.
+
+    Attributes:
+        is_candidate: False for padding, for a loss that is not finite, and in column 0 if candidates="neighbours".
+        losses: The losses, or the scores that ``judge`` names. They are +inf outside the candidates.
+        degrees: The numbers of edges in use at this step. They are -inf outside the candidates.
+        W: The mixing weights of the base algorithm, and 0 for padding.
+        workers: The workers' numbers. Padding repeats the last one.
+    """
+
+    is_candidate: Tensor
+    losses: Tensor
+    degrees: Tensor
+    W: Tensor
+    workers: Tensor
+
+    def one_hot(self, columns: Tensor) -> Tensor:
+        """Return the weights (n, k) that make one column (n,) of each row its leader."""
+        return torch.zeros_like(self.W).scatter_(1, columns.view(-1, 1), 1.0)
 
 
 class Neighbourhood:
@@ -77,40 +104,53 @@ class Neighbourhood:
         entries = weight.to(self.degree).expand_as(self.degree).masked_fill(self.itself, 0.0)
         return torch.where(self.itself, 1.0 - self.sums(entries), entries)
 
-    def select(self, entry: Tensor) -> Tensor:
-        """Row coefficients (E,) of a selection matrix S: one on ``entry`` (w,), the chosen entry of each row."""
-        return torch.zeros_like(self.degree).index_fill_(0, entry, 1.0)
-
     def sums(self, entries: Tensor) -> Tensor:
         """Sum of each row's ``entries`` (E,), repeated over the row (E,)."""
         w = len(self.workers)
         return entries.new_zeros(w).index_add_(0, self.row, entries)[self.row]
 
-    def extreme(self, entries: Tensor, which: str) -> Tensor:
-        """The smallest ("amin") or largest ("amax") of each row's ``entries`` (E,), repeated over the row (E,)."""
-        found = entries.new_zeros(len(self.workers))
-        return found.scatter_reduce_(0, self.row, entries, which, include_self=False)[self.row]
-
-    def ranks(self, score: Tensor) -> Tensor:
-        """How many entries of its row score less than each entry, (E,); no NaN."""
-        order = score.argsort(stable=True)
-        order = order[self.row[order].argsort(stable=True)]
-        row, score = self.row[order], score[order]
-        position = torch.arange(len(score), device=score.device)
-        first = torch.ones_like(position, dtype=torch.bool)
-        first[1:] = (row[1:] != row[:-1]) | (score[1:] != score[:-1])
-        rank = (position * first).cummax(0).values - self.pointer[row]
-        return torch.empty_like(score).index_copy_(0, order, rank.to(score))
-
-    def of_candidates(self, score: Tensor, losses: Tensor, candidates: str) -> Tensor:
-        """Return ``score`` (E,), with infinity for the workers that cannot lead.
-
-        These are the workers without a finite loss and, if ``candidates`` is "neighbours", the worker itself.
-        """
-        barred = (losses - losses).isnan()  # as ~isfinite, in fewer operations
+    def table(self, losses: Tensor, W: Tensor, candidates: str = "closed") -> Neighbours:
+        """Arrange the ``losses`` (E,) and the weights ``W`` (E,) with one row per worker."""
+        losses = losses.take(self._by_row).double()
+        is_barred = (losses - losses).isnan() | self.is_padding  # as ~isfinite, in fewer operations
         if candidates == "neighbours":
-            barred = barred | self.itself
-        return score.masked_fill(barred, torch.inf)
+            is_barred[:, 0].fill_(True)
+        return Neighbours(
+            is_candidate=~is_barred,
+            losses=losses.masked_fill_(is_barred, torch.inf),
+            degrees=self.degree.take(self._by_row).masked_fill_(is_barred, -torch.inf),
+            W=W.take(self._by_row).masked_fill_(self.is_padding, 0.0),
+            workers=self.col.take(self._by_row),
+        )
+
+    def flatten(self, weights: Tensor) -> Tensor:
+        """Return the entries (E,) of a tensor that has the shape of the ``table``."""
+        return weights.take(self._places)
+
+    def heaviest(self, entries: Tensor) -> Tensor:
+        """Return the worker (w,) with the largest of each row's ``entries`` (E,)."""
+        return self.col[self.first_smallest(-entries)]
+
+    @cached_property
+    def is_padding(self) -> Tensor:
+        """(w, longest row) bool: the places of the ``table`` that lie beyond the end of their row."""
+        return torch.arange(self._longest_row, device=self.row.device) >= self.pointer.diff()[:, None]
+
+    @cached_property
+    def _places(self) -> Tensor:
+        """(E,): the position of each entry in the flattened ``table``."""
+        columns = torch.arange(len(self.row), device=self.row.device) - self._starts[self.row]
+        return self.row * self._longest_row + columns
+
+    @cached_property
+    def whole(self) -> "Neighbourhood":
+        """The neighbourhoods of all n workers, on the CPU."""
+        return Neighbourhood(self.n, self.links, range(self.n))
+
+    @cached_property
+    def is_hosted(self) -> Tensor:
+        """Bool, for each entry of ``whole``: whether it is one of these."""
+        return torch.isin(self.whole.row, torch.tensor(self.workers))
 
     def first_smallest(self, score: Tensor) -> Tensor:
         """Position (w,) of the smallest ``score`` (E,) in each row; ties go to the earliest; no NaN."""

@@ -9,7 +9,6 @@ from itertools import pairwise
 import torch
 from torch import Tensor
 
-from aldsgd.al_dsgd import best_worker
 from aldsgd.graphs.links import AllReduce
 from aldsgd.network.defences import Defence, barred
 from aldsgd.network.faults import REMEMBERING, Fault, fault_of
@@ -83,13 +82,14 @@ class FaultyNetwork:
             root = torch.tensor(hood.links.roots, device=hood.row.device)
             group = [k for worker in self.network.workers for k, g in enumerate(hood.links.groups) if worker in g]
             self._count(root[group], torch.ones(len(group), dtype=torch.bool))
-        elif candidates and losses is not None:
+        elif hasattr(exchange.rule, "leaders") and candidates and losses is not None:
             if first := self._seen != self.network.step:
                 self._seen, self._before = self.network.step, (self.who, self.run)
             if self.defence.cap:
                 losses = barred(losses, hood, *self._before, self.defence.cap)
-            leader = hood.col[best_worker(hood, losses, candidates)]
             if first:
+                S_N, _ = exchange.rule.leaders(hood, losses, exchange.rule.W.rows(hood, losses, lr), candidates)
+                leader = hood.heaviest(S_N)
                 self.run = torch.where(leader == self.who, self.run + 1, 1)
                 self.who = leader
                 near = torch.zeros(len(leader), dtype=torch.bool, device=leader.device)

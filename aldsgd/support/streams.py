@@ -19,7 +19,7 @@ PURPOSES = (
     "noisy workers", "wrong labels", "torch", "graph", "own model", "statistics", "test", "builder",
     "second order", "second augmentation", "random leader", "subset", "schedule", "stragglers", "compute times",
     "lost messages", "random neighbour", "faults", "fault", "soak", "active workers", "lost workers",
-    "method", "own data", "own method", "self-check",
+    "method", "own data", "own method", "self-check", "own leaders",
 )  # fmt: skip
 RECORDED: dict[str, Callable[..., list[int]]] = {
     "split": lambda seed: [seed],

@@ -32,6 +32,7 @@ class BareStepper:
         self.local = LocalRule(x[: algorithm.n], self.network.workers, settings, steps=1)
 
     def __call__(self, t: int, losses: torch.Tensor, gradients: torch.Tensor) -> None:
+        self.network.step = t
         advance(self.algorithm, self.algorithm.step(t), self.network, self.state, gradients, self.local, losses)
 
 

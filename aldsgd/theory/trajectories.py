@@ -15,7 +15,7 @@ from scipy.stats import spearmanr
 from torch import Tensor, nn
 from torch.func import functional_call
 
-from aldsgd.al_dsgd import best_worker, maximum_degree_worker
+from aldsgd.al_dsgd import paper_leaders
 from aldsgd.data.shards import normalise
 from aldsgd.training.trainer import Trainer
 
@@ -113,7 +113,7 @@ def rank_correlation(a: np.ndarray, b: np.ndarray) -> float:
 def leaders_at(trainer: Trainer, step: int, losses: Tensor) -> tuple[Tensor, Tensor, float]:
     """Each worker's best and its maximum-degree leader (n,) by these losses, and the largest ||x_i - x_leader||."""
     hood, x = trainer.network.neighbourhood(trainer.algorithm.step(step).links), trainer.workers.parameters
-    best, largest = (hood.col[rule(hood, losses[hood.col])] for rule in (best_worker, maximum_degree_worker))
+    best, largest = paper_leaders(hood, losses[hood.col])
     return best, largest, max((x - x[leader]).norm(dim=1).max().item() for leader in (best, largest))
 
 

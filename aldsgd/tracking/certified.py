@@ -112,6 +112,11 @@ def edited_paths() -> list[str]:
     return [source.project_files()[file_of(edit)] for edit in edits()]
 
 
+def is_edited(*names: str) -> bool:
+    """Return whether one of these deciding files differs from the certified one."""
+    return any(edit.startswith(names) for edit in edits())
+
+
 def watch_edits() -> None:
     """Note what the edited files read. This must precede their import, which may read files itself."""
     if files := edited_paths():

@@ -1,7 +1,8 @@
 """Record the steps of a run as CUDA graphs, and replay them.
 
 One graph holds the batches, their augmentation, the forward and backward passes and the weight decay. The update has
-one graph for each value of a ``Step`` and each learning rate. The host waits for the device only where an epoch ends.
+one graph for each value of a ``Step`` and each learning rate, unless it runs a user's or edited code. With both
+graphs, the host waits for the device only where an epoch ends.
 Every graph is first compared with a plain step (``aldsgd.training.self_check``). If they differ, the run continues with
 the loop over workers.
 """
@@ -11,6 +12,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from functools import partial
+from types import FunctionType, MethodType
 from typing import Any
 from weakref import proxy
 
@@ -18,7 +20,9 @@ import torch
 from torch import Tensor
 
 from aldsgd.engines.loop import WARM_UP, beside
+from aldsgd.method.algorithm import nested
 from aldsgd.method.step import Step
+from aldsgd.training.own_code import runs_only_builtin_code
 
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2
@@ -64,8 +68,11 @@ class StepGraphs:
         needs_host = not step.fixed or step.judge == "receiver"
         if not self.records_updates or needs_host or stepper.local.options is None:
             return None
-        key = step, stepper.local.options
+        key = step, stepper.local.options, _attributes_of(stepper.algorithm)
         if key not in self.updates and len(self.updates) < MOST_UPDATES:
+            if not runs_only_builtin_code(stepper.algorithm, step):
+                self.records_updates = False
+                return None
             held = [stepper.network.neighbourhood(e.links) for e in step.exchanges if e.rule is not None]
             self.updates[key] = Replay(lambda _t: stepper.update(step), self.stream, self.pool, warm_up=1), held
         return self.updates[key][0] if key in self.updates else None
@@ -90,6 +97,12 @@ class StepGraphs:
         )
         if problem is not None:
             stepper.fall_back(f"at step {t} {problem}")
+
+
+def _attributes_of(algorithm: Any) -> tuple[Any, ...]:
+    """Return the numbers and functions that a method holds. A program may change them while the method trains."""
+    values = (value for method in nested(algorithm) for value in vars(method).values())
+    return tuple(value for value in values if isinstance(value, int | float | str | FunctionType | MethodType))
 
 
 class Replay:

@@ -20,7 +20,7 @@ from aldsgd.training.resuming.identity import FIRST, rehearse
 from aldsgd.training.settings import Settings
 
 #: What a state holds for itself, in a loop of one's own.
-ITS_OWN = {"placed", "_model", "_look", "_losses"}
+ITS_OWN = {"t", "placed", "_model", "_look", "_losses"}
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random, torch.Generator)
 
 

@@ -301,7 +301,9 @@ def optimizer_factory(settings, device) -> tuple[Callable, float]:
     kind = OPTIMIZERS[settings.optimizer]
     if settings.optimizer == "muon":
         return partial(kind, weight_decay=settings.weight_decay, betas=tuple(settings.betas)), 0.0
-    options = {"betas": tuple(settings.betas), "capturable": torch.device(device).type == "cuda"}
+    # A capturable Adam computes its bias correction in float32, whatever the type of the parameters.
+    is_capturable = torch.device(device).type == "cuda" and settings.precision != "float64"
+    options = {"betas": tuple(settings.betas), "capturable": is_capturable}
     if settings.optimizer == "adamw":
         return partial(kind, weight_decay=settings.weight_decay, **options), 0.0
     return partial(kind, **options), settings.weight_decay

@@ -85,8 +85,8 @@ class Workers:
         centres: int = 0,
     ):
         self.build, self.hosted, self.n, self.seed, self.loss = build, tuple(hosted), n, seed, loss
-        self.losses = Losses(loss, len(self.hosted))
         self.device = device_of(device)
+        self.losses = Losses(loss.to(self.device) if isinstance(loss, nn.Module) else loss, len(self.hosted))
         select_gpu(self.device)
         self.modules = [initial_model(build, seed, 0 if start == "same" else worker, loss) for worker in self.hosted]
         first = self.modules[0] if self.hosted[0] == 0 else initial_model(build, seed, 0)

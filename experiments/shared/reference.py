@@ -121,7 +121,7 @@ class Run:
         state = started(self.algorithm, x, self.problem.shapes)
         local = LocalRule(x[:n], range(n), self.config.settings(), EPOCH, self.problem.shapes)
         for t in range(STEPS):
-            step, network.sent = self.step(t), []
+            step, network.step, network.sent = self.step(t), t, []
             local.again = lambda t=t: self.gradients(x[:n], t)  # type: ignore[misc]
             state.receiver = lambda who, models, t=t: torch.stack(
                 [self.problem.losses(model.expand(n, -1), t + 1)[i] for i, model in zip(who, models, strict=True)]

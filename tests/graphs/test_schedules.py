@@ -185,12 +185,12 @@ def test_methods_on_schedules_conserve_what_they_should():
 
 
 def test_on_one_peer_links_the_maximum_degree_leader_is_the_worker_itself():
-    from aldsgd.al_dsgd import maximum_degree_worker
+    from aldsgd.al_dsgd import paper_leaders
 
     for schedule in (hypercube(8), one_peer(8)):
         hood = LocalNetwork(8).neighbourhood(schedule.at(1).links)
         losses = DPSGD(schedule).step(1) and hood.degree * 0 + 1.0
-        assert hood.col[maximum_degree_worker(hood, losses)].tolist() == list(range(8))
+        assert paper_leaders(hood, losses)[1].tolist() == list(range(8))
 
 
 # Methods whose links are new at each step

@@ -3,7 +3,7 @@
 import numpy as np
 import torch
 
-from aldsgd.al_dsgd import Averaging, Force, best_worker, maximum_degree_worker
+from aldsgd.al_dsgd import Averaging, Force, paper_leaders
 from aldsgd.data.datasets import load
 from aldsgd.method.leader_variants import Following
 from aldsgd.network.one_process import LocalNetwork
@@ -117,8 +117,7 @@ def trained(config: RunConfig, world: World) -> dict:
 
         def logged(self, hood, losses, lr, rows=kind.rows):
             if hosting.neighbourhood(hood.links) is hood:  # not of the few steps by which a run is known
-                found = best_worker(hood, losses), maximum_degree_worker(hood, losses)
-                leaders.append(torch.stack([hood.col[entry] for entry in found]))
+                leaders.append(torch.stack(paper_leaders(hood, losses)))
             return rows(self, hood, losses, lr)
 
         kind.rows = logged

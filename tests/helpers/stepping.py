@@ -25,4 +25,5 @@ def take(algorithm, t, network, models, gradients, lr, losses, state=None, local
     """Step ``t`` in place."""
     state = state or state_of(algorithm, models)
     local = local or rule(models, network, lr)
+    network.step = t
     advance(algorithm, algorithm.step(t), network, state, gradients, local, losses)

@@ -9,7 +9,7 @@ import torch
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aldsgd.al_dsgd import ALDSGD, best_worker, maximum_degree_worker
+from aldsgd.al_dsgd import ALDSGD, paper_leaders
 from aldsgd.graphs import Topology, paper_graph, paper_set, ring
 from aldsgd.graphs.links import Pairs
 from aldsgd.method.algorithm import Algorithm
@@ -159,9 +159,9 @@ def test_released_schedule_makes_the_maximum_degree_leader_inert():
     for t in range(6):
         hood = local.neighbourhood(core.step(t).links)
         losses = torch.rand(8, generator=torch.Generator().manual_seed(t))[hood.col]
-        assert torch.equal(hood.col[maximum_degree_worker(hood, losses)], torch.arange(8))
+        assert torch.equal(paper_leaders(hood, losses)[1], torch.arange(8))
     hood = local.neighbourhood(DPSGD(paper_graph(100)).step(0).links)
-    assert not torch.equal(hood.col[maximum_degree_worker(hood, torch.zeros(8)[hood.col])], torch.arange(8))
+    assert not torch.equal(paper_leaders(hood, torch.zeros(8)[hood.col])[1], torch.arange(8))
 
 
 def test_released_schedule_alternates_two_matchings_and_counts_each_graph_apart():
@@ -181,10 +181,10 @@ def test_released_schedule_alternates_two_matchings_and_counts_each_graph_apart(
 def test_a_loss_that_is_not_finite_never_leads():
     hood = LocalNetwork(3).neighbourhood(Pairs((((0, 1),), ((1, 2),))))
     losses = torch.tensor([float("nan"), 2.0, float("-inf")])[hood.col]
-    assert hood.col[best_worker(hood, losses)].tolist() == [1, 1, 1]
-    assert hood.col[maximum_degree_worker(hood, losses)].tolist() == [1, 1, 1]
+    assert paper_leaders(hood, losses)[0].tolist() == [1, 1, 1]
+    assert paper_leaders(hood, losses)[1].tolist() == [1, 1, 1]
     losses = torch.full((3,), float("nan"))[hood.col]
-    assert hood.col[best_worker(hood, losses)].tolist() == [0, 1, 2]
+    assert paper_leaders(hood, losses)[0].tolist() == [0, 1, 2]
 
 
 def test_leaders_act_only_at_every_period_th_step_of_an_epoch():

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 import torch
 
-from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, al_dsgd
+from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError
 from aldsgd.al_dsgd import Averaging
 from aldsgd.graphs import ring
 from aldsgd.method.step import Gossip
@@ -38,12 +38,12 @@ def pulling_by(factor):
     return Averaging, "C", C
 
 
-def worst_worker(hood, losses, candidates="closed"):
-    return hood.first_smallest(-losses.double())
+def worst_worker(table):
+    return table.one_hot(table.losses.masked_fill(~table.is_candidate, -1).argmax(dim=1))
 
 
-def any_worker(hood, losses, candidates="closed"):
-    return hood.first_smallest(torch.rand(len(losses)))
+def any_worker(table):
+    return table.one_hot(torch.multinomial(table.is_candidate.double(), 1))
 
 
 class Overshooting(ALDSGD):
@@ -71,8 +71,8 @@ CASES = {
     "C is W": (variant(), (Averaging, "C", lambda self, W, S_N, S_tau: W), True, True),
     "pull reversed": (variant(), pulling_by(-1), True, False),
     "strong push": (variant(), pulling_by(-10), False, False),
-    "worst leads": (variant(), (al_dsgd, "best_worker", worst_worker), True, False),
-    "anyone leads": (variant(), (al_dsgd, "best_worker", any_worker), True, False),
+    "worst leads": (variant(), (ALDSGD, "loss_leader", staticmethod(worst_worker)), True, False),
+    "anyone leads": (variant(), (ALDSGD, "loss_leader", staticmethod(any_worker)), True, False),
     "edges too heavy": ({}, (Gossip, "rows", lambda self, hood, losses, lr: hood.gossip(2 * self.weight)), False, True),
 }
 

@@ -296,8 +296,7 @@ def test_tables_that_somebody_holds_are_found_after_many_others():
 @pytest.mark.parametrize("rule", RULES)
 def test_gpu_recorded_steps_follow_the_local_rule(rule):
     make, options = RULES[rule]
-    # On a GPU Adam counts its steps in float32.
-    assert_recorded(trained(make, "cuda", **options), plain(make, **options), apart=1e-6)
+    assert_recorded(trained(make, "cuda", **options), plain(make, **options))
 
 
 def pytest_generate_tests(metafunc):

@@ -132,18 +132,6 @@ def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():
     torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
 
 
-def test_a_method_that_reads_a_value_on_the_host_trains_without_graphs():
-    class Reading(DPSGD):
-        def update(self, step, state, gradients, local):
-            gradients.div_(max(1.0, gradients.norm().item()))
-            return super().update(step, state, gradients, local)
-
-    with pytest.warns(UserWarning, match="CUDA graph of the update raised RuntimeError.*capturing"):
-        on_gpu = numbers(*trained(Reading(ring(3))))
-    with pretended_gpu.aside():
-        torch.testing.assert_close(on_gpu, numbers(*trained(Reading(ring(3)), device="cpu")), rtol=0, atol=1e-9)
-
-
 def test_asynchronous_runs_check_their_engine_too():
     with FAULTS["evaluation"][0](), pytest.warns(UserWarning, match="failed its self-check"):
         trainer, _ = trained(ADSGD(DPSGD(ring(3), weights="metropolis")), epochs=1)

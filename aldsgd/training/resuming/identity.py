@@ -110,7 +110,7 @@ def rehearse(algorithm: Algorithm, settings: Settings, steps: int, times: Iterab
         state = started(algorithm, x, shapes, State(x=x, second=losses(x[:n]), receiver=lambda who, x: losses(x, who)))
         local = LocalRule(x[:n], range(n), settings, steps, shapes, again=gradients)
         for t in times:
-            step = algorithm.step(t)
+            step, network.step = algorithm.step(t), t
             local.acting = None if step.acting is None else [*step.acting]
             advance(algorithm, step, network, state, gradients(), local, losses(x[:n]))
             local.next()

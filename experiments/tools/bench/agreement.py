@@ -29,7 +29,7 @@ from collections.abc import Iterator
 import torch
 from torch import Tensor
 
-from aldsgd.al_dsgd import ALDSGD, best_worker, maximum_degree_worker
+from aldsgd.al_dsgd import ALDSGD, paper_leaders
 from aldsgd.graphs import line
 from aldsgd.training.settings import Settings
 from aldsgd.workers import models
@@ -76,7 +76,8 @@ def take_step(steps: Steps, images: Tensor, labels: Tensor) -> tuple[list[int], 
     hood = steps.network.neighbourhood(steps.algorithm.step(steps.t).links)
     steps()
     losses = steps.passes.losses[hood.col]
-    return hood.col[best_worker(hood, losses)].tolist(), hood.col[maximum_degree_worker(hood, losses)].tolist()
+    best, largest = paper_leaders(hood, losses)
+    return best.tolist(), largest.tolist()
 
 
 def equalise(target: Workers, source: Workers) -> None:

@@ -1,0 +1,139 @@
+"""Turn the two functions that choose AL-DSGD's leaders into the selection matrices S_N and S_tau."""
+
+from collections.abc import Callable
+from copy import deepcopy
+from dataclasses import dataclass, field
+from functools import partial
+from inspect import signature
+from typing import TYPE_CHECKING, Any
+
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.streams import torch_seed
+from aldsgd.tracking import module_state
+
+if TYPE_CHECKING:
+    from torch import Tensor
+
+    from aldsgd.method.neighbourhood import Neighbourhood
+
+#: Takes a ``Neighbours`` table, and returns the weight (w, k) of each neighbour.
+Choice = Callable[..., "Tensor"]
+#: The methods of ``ALDSGD`` that are such choices.
+CHOICES = ("loss_leader", "degree_leader")
+#: The first steps, in which several processes check that a choice treats each row by itself.
+CHECKED_STEPS = 8
+
+
+def takes_step(choice: Choice) -> bool:
+    """Return whether a choice has the parameter t."""
+    return "t" in signature(choice).parameters
+
+
+@dataclass(frozen=True)
+class Leaders:
+    """The built-in choices of both leaders. They run on the workers' device, so that a CUDA graph can hold them."""
+
+    by_loss: Choice
+    by_degree: Choice
+
+    def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
+        """Return S_N and S_tau (E,), given the losses (E,) and the weights W (E,) of the base algorithm."""
+        table = hood.table(losses, W, candidates)
+        return hood.flatten(self.by_loss(table)), hood.flatten(self.by_degree(table))
+
+
+@dataclass(frozen=True)
+class OwnLeaders(Leaders):
+    """The choices of a user's variant, called so that they mean the same on any device and in any number of processes.
+
+    Each gets a table of all n workers on the CPU, and torch's generator in a state that follows from the seed and the
+    step. The rows of the workers in other processes are made up, and their weights are dropped.
+
+    Attributes:
+        given_steps: For each choice, the step if it takes one. Steps are equal where these are.
+        last: The neighbourhood, losses and result of the last call, so that a choice runs only once in a step.
+    """
+
+    given_steps: tuple[int | None, ...]
+    seed: int
+    t: int = field(compare=False)
+    last: list[Any] = field(default_factory=list, compare=False, repr=False)
+
+    def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
+        if not (self.last and self.last[0] is hood and self.last[1].allclose(losses, rtol=0, atol=0, equal_nan=True)):
+            selections = []
+            for index, choice in enumerate((self.by_loss, self.by_degree)):
+                select = partial(self._select, index, hood, losses.double().cpu(), W.cpu(), candidates)
+                if len(hood.workers) < hood.n and self.t < CHECKED_STEPS:
+                    _check_rows_are_independent(choice, select)
+                selections.append(select(choice).to(W.device))
+            self.last[:] = hood, losses.clone(), selections
+        return tuple(self.last[2])
+
+    def _select(
+        self,
+        index: int,
+        hood: "Neighbourhood",
+        losses: "Tensor",
+        W: "Tensor",
+        candidates: str,
+        choice: Choice,
+        made_up: float = 1.0,
+    ) -> "Tensor":
+        import torch
+
+        whole, is_hosted = hood.whole, hood.is_hosted
+        all_losses = (made_up * (1 + whole.col.double())).masked_scatter(is_hosted, losses)
+        table = whole.table(all_losses, whole.itself.double().masked_scatter(is_hosted, W.double()), candidates)
+        # A worker without a candidate becomes its own, since a softmax over none would be NaN.
+        has_none = ~table.is_candidate.any(dim=1)
+        table.losses[has_none, 0], table.degrees[has_none, 0], table.is_candidate[has_none, 0] = 0.0, 0.0, True
+        with torch.random.fork_rng(devices=[]):
+            torch.default_generator.manual_seed(torch_seed("own leaders", self.seed, index, self.t))
+            weights = choice(table) if self.given_steps[index] is None else choice(table, t=self.t)
+        return self._checked(choice, weights, whole, hood.workers)[is_hosted]
+
+    def _checked(self, choice: Choice, weights: Any, whole: "Neighbourhood", workers: tuple[int, ...]) -> "Tensor":
+        """Return the weights as entries (E,). Raises ConfigError unless those of ``workers`` are a selection."""
+        import torch
+
+        shape = tuple(whole.is_padding.shape)
+        if not isinstance(weights, torch.Tensor) or weights.shape != shape:
+            found = f"shape {tuple(weights.shape)}" if isinstance(weights, torch.Tensor) else type(weights).__name__
+            raise ConfigError(
+                f"{_name_of(choice)} returned {found}; return weights of the table's shape {shape}, such as "
+                "table.one_hot(columns)"
+            )
+        weights = weights.detach().double()
+        for is_wrong, problem, remedy in (
+            (~weights.isfinite(), "that are not finite", "losses and degrees are infinite outside table.is_candidate"),
+            (whole.is_padding & (weights != 0), "for neighbours that it lacks", "multiply by table.is_candidate"),
+            ((weights.sum(dim=1, keepdim=True) - 1).abs() > 1e-6, "that do not sum to one", "normalise over dim=1"),
+        ):
+            if wrong := set(is_wrong.any(dim=1).nonzero()[:, 0].tolist()).intersection(workers):
+                raise ConfigError(
+                    f"at step {self.t}, {_name_of(choice)} gave worker {min(wrong)} weights {problem}; {remedy}"
+                )
+        return whole.flatten(weights)
+
+
+def _name_of(choice: Choice) -> str:
+    return getattr(choice, "__qualname__", type(choice).__name__)
+
+
+def _check_rows_are_independent(choice: Choice, select: Callable[..., "Tensor"]) -> None:
+    """Raise ConfigError if the made-up losses reach the hosted workers. It calls copies, in case the choice counts."""
+    results = []
+    for made_up in (0.1, 10.0):
+        with module_state.preserved(getattr(choice, "__self__", None)):
+            try:
+                copy = deepcopy(choice)
+            except TypeError:  # the method holds an open file, for example
+                return
+            results.append(select(copy, made_up))
+    one, other = results
+    if not one.allclose(other, rtol=0, atol=1e-12):
+        raise ConfigError(
+            f"{_name_of(choice)} combines the rows of different workers, but a process knows only the losses of its "
+            "own workers' neighbours; reduce over dim=1, or train in one process"
+        )
