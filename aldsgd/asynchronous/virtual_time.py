@@ -185,7 +185,6 @@ class AsynchronousStepper(Steps):
 
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
         n, events = self.algorithm.n, self.events
-        self.check_engine()
         if not events.order:
             events.start()
         if not self.resume_at:

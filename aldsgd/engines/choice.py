@@ -1,22 +1,24 @@
-"""Move a run to the fastest engine for its model and its length, if the user has named none."""
+"""Which engine "auto" takes. Importing this loads no torch, so that a command can ask before it starts a run.
 
-import warnings
-from contextlib import ExitStack, suppress
+The length of a run is estimated and never timed, so the load of a machine does not change a run's rounding.
+"""
 
-import torch
-from torch import Tensor, nn
+from collections.abc import Callable, Collection, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
 
-from aldsgd.engines import long_runs
-from aldsgd.engines.faster_layers import LARGE_PRODUCT, onednn_is_faster
-from aldsgd.engines.gpu.requirements import unmet_requirement
-from aldsgd.engines.loop import Loop, known
-from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.choices import ENGINES
-from aldsgd.support.errors import ConfigError, amount
-from aldsgd.workers.engines import engine_class, obstacle_to
-from aldsgd.workers.flat_models import lent
-from aldsgd.workers.virtual_workers import Workers, forked
-
+#: The rate at which one core trains the paper's network with plain PyTorch, in operations per second.
+OPERATIONS_PER_SECOND = 4e10
+#: What the plain loop needs for the pass of one worker, however small the model is.
+PASS_SECONDS = 3e-4
+#: A run that the plain loop ends sooner than this on one core does not repay tracing its model.
+SHORT_SECONDS = 2.0
+#: From this length on, the fused engine repays even its first use on a machine, which compiles it.
+FUSED_SECONDS = 20.0
+#: One thread of the fused engine is expected to be as fast as plain PyTorch with this many.
+FUSED_THREADS = 4
+#: From this many steps on, a run on a GPU repays compiling the Triton kernels.
+TRITON_STEPS = 1000
 #: A convolution with fewer output channels leaves a part of every vector empty, unless workers lie side by side.
 VECTOR_CHANNELS = 16
 #: With more output channels than this, the activations of stacked workers no longer fit the cache.
@@ -26,155 +28,93 @@ STACKED_CHANNELS = 32
 UNFOLDED_CHANNELS, UNFOLDED_ACTIVATIONS, UNFOLDED_BATCH = 64, 2**20, 8
 #: Its threads share the GIL, and more than this many have not been measured.
 UNFOLDED_THREADS = 2
-#: From this many steps on, a run on a GPU repays compiling the Triton kernels.
-TRITON_STEPS = 1000
-#: The largest relative difference between an engine's outputs and those of the plain loop. Rounding gives about 1e-6.
-TOLERANCE = 5e-3
 
 
-def count_operations(model: nn.Module, inputs: Tensor) -> float:
-    """Return the floating-point operations of a forward and backward pass, per sample."""
-    from torch.utils.flop_counter import FlopCounterMode
+class Choice(NamedTuple):
+    """An engine, and the reason that goes into the record of the run."""
 
-    with FlopCounterMode(display=False) as counter:
-        model(inputs)
-    return 3 * counter.get_total_flops() / len(inputs)
+    name: str
+    reason: str
 
 
-def estimate_seconds(workers: Workers, inputs: Tensor, passes: int) -> float:
-    """Return how long the plain loop needs on one core for so many passes over batches like ``inputs``."""
-    # A parameter is hardly ever used more than once for each number of the input. That spares tiny runs the counting.
-    operations = 6.0 * workers.parameters.shape[1] * inputs.numel()
+@dataclass(frozen=True)
+class Situation:
+    """What the choice depends on. ``aldsgd.workers.engines.situation_of`` reads it from a model.
 
-    def seconds() -> float:
-        return passes * (long_runs.PASS_SECONDS + operations / long_runs.OPERATIONS_PER_SECOND)
-
-    if seconds() >= long_runs.SHORT_SECONDS:
-        operations = 0.0
-        with suppress(Exception), forked(), lent(workers.modules[0]) as model:  # not every operation can be counted
-            operations = len(inputs) * count_operations(model, inputs[:2].clone(memory_format=workers.layout))
-    return seconds()
-
-
-def has_avx2_only() -> bool:
-    """Tell whether this is the one kind of processor on which the engines "unfolded" and "products" were measured."""
-    return torch.backends.cpu.get_cpu_capability() == "AVX2"
-
-
-def suits_unfolding(widths: list[int], inputs: Tensor, threads: int) -> bool:
-    """Tell whether the unfolded engine is the fastest for convolutions with these output channels on such a batch."""
-    if inputs.ndim != 4 or threads > UNFOLDED_THREADS:
-        return False
-    leaves_vectors_empty = any(width % VECTOR_CHANNELS for width in widths)
-    is_small = max(widths) <= UNFOLDED_CHANNELS and widths[0] * inputs[:, 0].numel() <= UNFOLDED_ACTIVATIONS
-    return leaves_vectors_empty and is_small and len(inputs) >= UNFOLDED_BATCH
-
-
-def narrow_engine(model: nn.Module, inputs: Tensor, *, threads: int, may_stack: bool) -> str | None:
-    """Return the engine that beats the fused one if the model's convolutions are narrow, or else None."""
-    if widths := [layer.out_channels for layer in model.modules() if isinstance(layer, nn.Conv2d)]:
-        if has_avx2_only() and suits_unfolding(widths, inputs, threads) and not obstacle_to("unfolded", model):
-            return "unfolded"
-        is_narrow = min(widths) < VECTOR_CHANNELS and max(widths) <= STACKED_CHANNELS
-        if is_narrow and may_stack and not obstacle_to("stacked", model):
-            return "stacked"
-    return None
-
-
-def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads: int) -> tuple[str, str]:
-    """Return the name of the fastest engine and the reason, for a run of this length on batches like ``inputs``."""
-    model, default = workers.modules[0], (workers.engine, workers.engine_reason)
-    if seconds < long_runs.SHORT_SECONDS or workers.arithmetic.precision != "float32":
-        return default
-    may_stack = len(workers.modules) > 1 and known(workers.loss)
-    if name := narrow_engine(model, inputs, threads=threads, may_stack=may_stack):
-        return name, "the convolutions are narrow"
-    if any(isinstance(layer, nn.Conv2d) for layer in model.modules()):
-        usable = engine_class("fused").most_threads(workers)
-        if long_runs.repays_fused(seconds, threads=threads, usable_threads=usable):
-            if (obstacle := obstacle_to("fused", model)) is None:
-                return "fused", "a long run on a CPU"
-            default = workers.engine, f"the fused engine cannot run {obstacle}"
-    # A layer sees one row for each sample, or for each token.
-    rows = len(inputs) if inputs.is_floating_point() else inputs.numel()
-    largest = max((layer.weight.numel() for layer in model.modules() if isinstance(layer, nn.Linear)), default=0)
-    if rows * largest >= LARGE_PRODUCT and onednn_is_faster():
-        return "onednn", "the linear layers are large, and oneDNN multiplies faster on this processor"
-    if may_stack and not obstacle_to("vmap", model):
-        return "vmap", "every layer can be stacked"
-    if has_avx2_only() and may_stack and not obstacle_to("products", model):
-        return "products", "the model is a chain of linear layers"
-    return default
-
-
-def fastest_gpu_engine(workers: Workers, steps: int) -> tuple[str, str]:
-    """Return the name of the fastest engine and the reason, for a run of so many steps on a GPU."""
-    if steps < TRITON_STEPS or obstacle_to("triton", workers.modules[0]):
-        return workers.engine, workers.engine_reason
-    if problem := unmet_requirement(workers):
-        return workers.engine, f"the triton engine {problem}"
-    return "triton", "a long run on a GPU"
-
-
-def switch_engine(
-    workers: Workers, network: LocalNetwork, choice: tuple[str, str], batch: tuple[Tensor, Tensor]
-) -> None:
-    """Let all processes take the engine that rank 0 chose, or the plain loop if it fails its check in any of them.
-
-    Args:
-        workers: The workers of this process.
-        network: The processes of the run.
-        choice: The name of the engine and the reason.
-        batch: The inputs (1, batch, ...) and targets (1, batch, ...) of the first hosted worker.
+    Attributes:
+        seconds: How long the plain loop needs for the run on one core.
+        replayed_steps: The number of steps that a GPU will replay as CUDA graphs.
+        workers: The number of workers in this process.
+        threads: The number of threads that the process has.
+        usable_threads: How many of them could take one worker each.
+        widths: The output channels of each convolution.
+        images: The number of images in a batch; 0 for other inputs.
+        pixels: The number of pixels of one.
+        is_custom: Whether the model holds a class of the user's.
+        has_avx2_only: Whether the processor has AVX2 but not AVX-512.
+        suits_onednn: Whether the linear layers are large, and oneDNN multiplies faster on this processor.
+        refusal: Returns why the named engine cannot be used, or None.
     """
-    name, reason = ENGINES[network.agree(ENGINES.index(choice[0]))], choice[1]
-    if name == workers.engine != "fused":
-        workers.engine_reason = reason
-        return
-    problem = ""
-    try:
-        if name == "fused":
-            from aldsgd.engines.fused.trial import run_trial
 
-            run_trial()
-        if obstacle := obstacle_to(name, workers.modules[0]):
-            raise ConfigError(f"the {name} engine cannot run {obstacle}")
-        workers.use_engine(name, reason)
-        if workers.device.type == "cpu":  # on a GPU, the self-check follows
-            _check(workers, *batch)
-    except ConfigError as error:
-        problem = without_advice(error)
-    if network.gather(torch.full((len(workers.hosted),), float(bool(problem)))).any():
-        problem = problem or f"the {name} engine failed its check in another process"
-        warnings.warn(f"using plain PyTorch: {problem}", stacklevel=2)
-        workers.use_engine("loop", problem)
+    device: str = "cpu"
+    precision: str = "float32"
+    seconds: float = 0.0
+    replayed_steps: int = 0
+    workers: int = 1
+    threads: int = 1
+    usable_threads: int = 1
+    widths: tuple[int, ...] = ()
+    images: int = 0
+    pixels: int = 0
+    is_custom: bool = False
+    has_avx2_only: bool = False
+    suits_onednn: bool = False
+    refusal: Callable[[str], str | None] = lambda name: None
 
 
-def _check(workers: Workers, inputs: Tensor, targets: Tensor) -> None:
-    """Raise ConfigError unless the engine computes what the models do. This changes no model."""
-    with forked(), ExitStack() as restored:
-        for module in workers.modules:
-            restored.enter_context(lent(module))
-        if workers.engine == "fused":  # which compares its first pass with torch
-            workers.compute_gradients(inputs, targets, 0, [0])
-        workers.train(False)
-        expected, actual = workers.outputs(inputs[0], Loop(workers)), workers.outputs(inputs[0])
-    finite = expected.isfinite()  # a resumed run may have diverged
-    if actual.shape != expected.shape or not (actual - expected)[finite].norm() <= TOLERANCE * expected[finite].norm():
-        raise ConfigError(f"the {workers.engine} engine differs from torch in the outputs of the model")
+def choose(situation: Situation, *, without: Collection[str] = ()) -> Choice:
+    """Return the fastest engine that can be used. Its reason also says why the first choice was not, if it was not."""
+    refusals: list[str] = []
+    for name, reason in _on_gpu(situation) if situation.device == "cuda" else _on_cpu(situation):
+        if name not in without:
+            if (refusal := situation.refusal(name)) is None:
+                return Choice(name, "; ".join([reason, *refusals[:1]]))
+            refusals.append(refusal)
+    return Choice("loop", refusals[0] if refusals else "no other engine is faster")
 
 
-def describe_engine(workers: Workers, network: LocalNetwork) -> str:
-    """Return the line that says with which engine and where a run trains."""
-    place = str(workers.device)
-    if workers.device.type == "cpu":
-        threads = torch.get_num_threads()
-        used = min(threads, engine_class("fused").most_threads(workers)) if workers.engine == "fused" else threads
-        place = amount(used, "thread")
-    processes = f" in each of {network.size} processes" if network.size > 1 else ""
-    return f"engine: {workers.engine} on {place}{processes} ({workers.engine_reason})"
+def _on_gpu(run: Situation) -> Iterator[Choice]:
+    """Yield the engines that beat the loop on a GPU, the fastest first."""
+    streams = Choice("streams", "a CUDA graph can replay every layer")
+    if run.widths:  # stacked convolutions are grouped ones, which are slower
+        if run.replayed_steps >= TRITON_STEPS:
+            yield Choice("triton", "a long run on a GPU")
+        yield streams
+    yield Choice("stacked", "every layer can be stacked")
+    yield streams
+    yield Choice("vmap", "every layer can be stacked")
 
 
-def without_advice(error: ConfigError) -> str:
-    """Return the cause in an error of an engine, without the advice that ends it."""
-    return str(error).rsplit("; ", 1)[0]
+def _on_cpu(run: Situation) -> Iterator[Choice]:
+    """Yield the engines that beat the loop on a CPU, the fastest first."""
+    is_long = run.seconds > SHORT_SECONDS and run.precision == "float32"
+    may_stack = is_long and run.workers > 1
+    if is_long and run.widths:
+        if run.has_avx2_only and _suits_unfolding(run):
+            yield Choice("unfolded", "the convolutions are narrow")
+        if may_stack and min(run.widths) < VECTOR_CHANNELS and max(run.widths) <= STACKED_CHANNELS:
+            yield Choice("stacked", "the convolutions are narrow")
+        if run.seconds >= FUSED_SECONDS and run.threads <= FUSED_THREADS * run.usable_threads:
+            yield Choice("fused", "a long run on a CPU")
+    if is_long and run.suits_onednn:
+        yield Choice("onednn", "the linear layers are large, and oneDNN multiplies faster on this processor")
+    if may_stack or not run.is_custom:
+        yield Choice("vmap", "every layer can be stacked")
+    if may_stack and run.has_avx2_only:
+        yield Choice("products", "the model is a chain of linear layers")
+
+
+def _suits_unfolding(run: Situation) -> bool:
+    leaves_vectors_empty = any(width % VECTOR_CHANNELS for width in run.widths)
+    is_small = max(run.widths) <= UNFOLDED_CHANNELS and run.widths[0] * run.images * run.pixels <= UNFOLDED_ACTIVATIONS
+    return leaves_vectors_empty and is_small and run.images >= UNFOLDED_BATCH and run.threads <= UNFOLDED_THREADS

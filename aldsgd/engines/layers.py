@@ -1,14 +1,17 @@
-"""Read a model's forward method with ``torch.fx``, for the engines that rearrange its layers."""
+"""Read a model for the engines that rearrange its layers: tracing, and the rules that several of them share."""
 
 import operator
 import random
+from collections.abc import Iterable, Sequence
+from pkgutil import resolve_name
 from typing import Any
 
 import numpy as np
 import torch
 import torch.nn.functional as F
-from torch import fx, nn
+from torch import Tensor, fx, nn
 
+from aldsgd.engines import ENGINES
 from aldsgd.support.errors import one_line
 from aldsgd.workers.flat_models import hooked, lent
 
@@ -25,10 +28,65 @@ LAYERS: dict[object, type[nn.Module]] = {
     F.avg_pool2d: nn.AvgPool2d,
     F.adaptive_avg_pool2d: nn.AdaptiveAvgPool2d,
 }
+#: The buffers of a BatchNorm.
+STATISTICS = "running_mean", "running_var", "num_batches_tracked"
 
 
 class Unsupported(Exception):
     """An engine cannot run a model. The message completes the sentence "The engine cannot run ..."."""
+
+
+def find_obstacle(name: str, model: nn.Module, *, may_trace: bool = True) -> str | None:
+    """Return what in ``model`` the named engine cannot run, or None.
+
+    With ``may_trace``, an engine that reads chains also accepts a custom class that amounts to one.
+    """
+    engine = ENGINES[name]
+    try:
+        if engine.read:
+            resolve_name(f"aldsgd.engines.{engine.read}")(model)
+    except Unsupported as unsupported:
+        chain = as_sequential(model) if may_trace and engine.reads_chains else model
+        if chain is model or find_obstacle(name, chain, may_trace=False):
+            return str(unsupported)
+    return None
+
+
+def require_no_hooks(model: nn.Module) -> None:
+    """Raise Unsupported if a call of the model runs more than the forward methods of its classes."""
+    for module in filter(hooked, model.modules()):
+        raise Unsupported(f"a {type(module).__name__} with hooks")
+
+
+def require_single_uses(model: nn.Module, layers: Iterable[nn.Module]) -> None:
+    """Raise Unsupported unless each parameter of the model is trained, and belongs to exactly one of the layers."""
+    used = [id(parameter) for layer in layers for parameter in layer.parameters()]
+    if sorted(used) != sorted(id(parameter) for parameter in model.parameters() if parameter.requires_grad):
+        raise Unsupported("a parameter that is frozen, or not used exactly once")
+
+
+def norm_problem(norm: Any) -> str | None:
+    """Return what a BatchNorm lacks for the engines that differentiate it by hand, or None."""
+    needed = norm.weight, norm.bias, norm.running_mean, norm.momentum
+    if norm.track_running_stats and all(part is not None for part in needed):
+        return None
+    return f"a {type(norm).__name__} without a weight, a bias, running statistics or momentum"
+
+
+def padding_of(conv: nn.Conv2d) -> tuple[int, ...]:
+    """Return the number of zeros above and beside the input."""
+    if isinstance(conv.padding, str):
+        return tuple(size // 2 if conv.padding == "same" else 0 for size in conv.kernel_size)
+    return conv.padding
+
+
+def join_buffers(layers: Sequence[Sequence[Any]], name: str) -> Tensor:
+    """Return one buffer of each worker's ``layers`` as a matrix (w, entries), of which these buffers become views."""
+    joined = torch.stack([torch.cat([getattr(layer, name).view(-1) for layer in own]) for own in layers])
+    for own, row in zip(layers, joined, strict=True):
+        for layer, part in zip(own, row.split([getattr(layer, name).numel() for layer in own]), strict=True):
+            layer._buffers[name] = part.view_as(getattr(layer, name))
+    return joined
 
 
 def trace(model: nn.Module) -> fx.Graph:
@@ -37,9 +95,7 @@ def trace(model: nn.Module) -> fx.Graph:
     Raises:
         Unsupported: The graph would not do all that the model does.
     """
-    for name, module in model.named_modules():
-        if hooked(module):
-            raise Unsupported(f"a model with hooks ({name or type(module).__name__})")
+    require_no_hooks(model)
     with lent(model):
         before = _hidden_state(model)
         try:

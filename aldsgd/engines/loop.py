@@ -7,20 +7,10 @@ from weakref import proxy
 
 import torch
 from torch import Tensor, nn
-from torch.func import functional_call, grad_and_value, vmap
 
 from aldsgd.data.tasks import Loss
 from aldsgd.engines.faster_layers import FasterLayers
-from aldsgd.engines.layers import as_sequential
-from aldsgd.workers.flat_models import hooked, trainable
-
-# Layers whose stacked form under vmap measures faster than a loop over workers on CPUs, and which draw nothing at
-# random and keep no statistics. Convolutions are slower there.
-STACKABLE = (nn.Flatten, nn.Linear, nn.ReLU, nn.Tanh, nn.Sigmoid, nn.GELU, nn.Identity, nn.LayerNorm)
-
-
-# Workers from which on one call under vmap measures faster than as many in a loop, on a CPU: it costs 1 ms by itself.
-MANY = 8
+from aldsgd.engines.layers import as_sequential, find_obstacle
 
 #: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
 WARM_UP = 3
@@ -38,11 +28,6 @@ class Loop:
 
     def __init__(self, workers):
         self.workers = proxy(workers)  # who hold this engine, and go with the last one that holds them
-
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        """What in ``model`` this engine cannot run, or None."""
-        return None
 
     def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
         """Mini-batch losses (w,), and their gradients into the workers' rows; see ``Workers.compute_gradients``."""
@@ -134,91 +119,14 @@ class Layered(OneDNN):
         networks: The workers' models, or for a custom class, the ``Sequential`` that its forward method amounts to.
     """
 
-    def __init__(self, workers) -> None:
+    def __init__(self, workers, name: str) -> None:
         super().__init__(workers)
-        first = workers.modules[0]
-        self.traced = self.obstacle(first) is not None
+        self.traced = find_obstacle(name, workers.modules[0], may_trace=False) is not None
         self.networks = [as_sequential(module) if self.traced else module for module in workers.modules]
 
     def begin_epoch(self) -> None:
         if self.traced and repr(as_sequential(self.workers.modules[0])) != repr(self.networks[0]):
             self.workers.use_engine("loop", "the model's forward method changed during the run")
-
-
-class Vmap(Layered):
-    """The workers of a plain feed-forward network, batched by ``torch.func.vmap``.
-
-    Not replayable: under vmap torch takes the cross entropy apart into steps that bring constants from the host.
-    """
-
-    def __init__(self, workers):
-        super().__init__(workers)
-        workers = self.workers
-        template, own = self.networks[0], trainable(workers.modules[0])
-        self.stateless = not self.traced and not any(True for _ in template.buffers())
-        sizes = [p.numel() for p in own]
-        # Where each parameter stands: at several places if it is tied, at one if a whole layer is used twice. By itself
-        # ``functional_call`` ties both alike, and leaves its own tensors in such a layer.
-        at = {id(p): k for k, p in enumerate(own)}
-        index_of = self.index_of = {
-            f"{prefix}.{name}" if prefix else name: at[id(p)]
-            for prefix, module in template.named_modules()
-            for name, p in module._parameters.items()
-            if id(p) in at
-        }
-
-        def columns(matrix):
-            parts = matrix.split(sizes, dim=1)
-            return [part.view(len(matrix), *p.shape) for part, p in zip(parts, own, strict=True)]
-
-        def run(p, x):
-            tied = {name: p[k] for name, k in index_of.items()}
-            return functional_call(template, tied, (x,), tie_weights=False)
-
-        # Without the workers, who may be gone while a compiled program is still in use.
-        arithmetic, mean_loss, dtype = workers.arithmetic, workers.loss, workers.dtype
-
-        def loss(p, x, y):
-            with arithmetic.forward():
-                scores = run(p, x)
-            return mean_loss(scores.to(dtype), y)
-
-        self.parameters, self.places = columns(workers.parameters), columns(workers.gradients)
-        self.run = vmap(run, in_dims=(0, None))
-        self.step = vmap(grad_and_value(loss))
-
-    @staticmethod
-    def obstacle(model):
-        # By the exact class: one derived from it can do anything in its ``forward``.
-        for module in model.modules():
-            if type(module) not in (*STACKABLE, nn.Sequential):
-                return f"a {type(module).__name__}"
-            if type(module) is nn.Sequential and module._parameters:  # which have no gradient
-                return "a Sequential with parameters of its own"
-            if hooked(module):
-                return f"a {type(module).__name__} with hooks"
-        return None
-
-    def gradients(self, inputs, targets, step):
-        gradients, losses = self.step(self.parameters, inputs, targets)
-        for place, gradient in zip(self.places, gradients, strict=True):
-            place.copy_(gradient)
-        return losses
-
-    def together(self, inputs, targets, steps, which):
-        if len(which) == len(self.workers.modules):
-            return self.gradients(inputs, targets, steps[0])
-        if len(which) < MANY:
-            return self.some(inputs, targets, steps, which)
-        some = torch.tensor(which, device=self.workers.device)
-        # Each parameter for itself: a product of matrices likes weights that lie together.
-        gradients, losses = self.step([part.index_select(0, some) for part in self.parameters], inputs, targets)
-        for place, gradient in zip(self.places, gradients, strict=True):
-            place.index_copy_(0, some, gradient)
-        return losses
-
-    def outputs(self, inputs):
-        return self.run(self.parameters, inputs.clone())
 
 
 def beside(stream: torch.cuda.Stream) -> AbstractContextManager:
@@ -233,3 +141,8 @@ def known(loss: Loss) -> bool:
         loss = loss.func
     home = type(loss).__module__ if isinstance(loss, nn.Module) else getattr(loss, "__module__", "")
     return home in ("torch.nn.functional", "torch.nn.modules.loss", "aldsgd.data.tasks")
+
+
+def most_threads(workers) -> int:
+    """Return how many threads can take one worker each. Random numbers and a custom loss would be shared by all."""
+    return len(workers.modules) if workers.deterministic and known(workers.loss) else 1

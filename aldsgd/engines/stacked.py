@@ -1,4 +1,4 @@
-"""The engines "stacked" and "compiled", which ``aldsgd.workers.engines`` describes."""
+"""The engines "stacked" and "compiled", which run all workers as one network."""
 
 import sys
 from collections.abc import Sequence
@@ -11,8 +11,10 @@ from torch import Tensor, nn
 
 from aldsgd.data.tasks import Loss
 from aldsgd.engines.faster_layers import FasterLayers
-from aldsgd.engines.loop import Layered, Vmap
-from aldsgd.engines.stacked_layers import ChannelsLast, Stack, obstacle
+from aldsgd.engines.layers import find_obstacle
+from aldsgd.engines.loop import Layered
+from aldsgd.engines.stacked_layers import ChannelsLast, Stack, require_stackable
+from aldsgd.engines.vmap import Vmap
 
 
 class Stacked(Layered):
@@ -23,12 +25,8 @@ class Stacked(Layered):
     CPU_GROUP = 8
     replayable = True
 
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        return obstacle(model)
-
     def __init__(self, workers: Any):
-        super().__init__(workers)
+        super().__init__(workers, "stacked")
         size, layout = len(workers.modules), Stack
         if any(isinstance(module, nn.Conv2d) for module in workers.modules[0].modules()):
             size, layout = (self.CPU_GROUP, ChannelsLast) if workers.device.type == "cpu" else (self.GROUP, Stack)
@@ -87,16 +85,24 @@ class CompiledStack(Stacked):
     GROUP = CPU_GROUP = sys.maxsize  # each group would be compiled separately
     replayable = False
 
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        return Vmap.obstacle(model) and obstacle(model)  # either way will do
-
     def __init__(self, workers: Any):
         super().__init__(workers)
         # Left to itself, torch compiles a second model of the process with symbolic shapes, and can fail on those.
         [stack] = self.stacks
         plain, compiled = stack.run, torch.compile(stack.run, dynamic=False)
         vars(stack)["run"] = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
+
+
+def require_compilable(model: nn.Module) -> None:
+    """Raise Unsupported unless "vmap" or "stacked" can run the model as it is."""
+    if find_obstacle("vmap", model, may_trace=False):
+        require_stackable(model)
+
+
+def start_compiled(workers: Any) -> Layered:
+    """Return the compiled form of "vmap" if that can run the model, and otherwise that of "stacked"."""
+    needs_stack = find_obstacle("vmap", workers.modules[0], may_trace=False)
+    return CompiledStack(workers) if needs_stack else CompiledVmap(workers)
 
 
 def worker_losses(loss: Loss, scores: Tensor, targets: Tensor) -> Tensor:

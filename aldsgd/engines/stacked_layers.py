@@ -14,7 +14,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.workers.flat_models import hooked, trainable
+from aldsgd.engines.layers import STATISTICS, Unsupported, join_buffers, require_no_hooks
+from aldsgd.workers.flat_models import trainable
 from aldsgd.workers.models import BasicBlock, Bottleneck, WideBlock
 
 # Act on each element alone and have no parameters: they run on any layout, as they are.
@@ -27,8 +28,8 @@ LAYERS = (nn.Linear, nn.Conv2d, nn.GroupNorm, nn.Flatten, *NORMS, *POOLS)
 CONTAINERS = (nn.Sequential, Bottleneck, WideBlock, BasicBlock)
 
 
-def obstacle(model: nn.Module, also: tuple[type, ...] = ()) -> str | None:
-    """Why ``model`` cannot be stacked, or None where it can: every module must be known by its exact class.
+def require_stackable(model: nn.Module, also: tuple[type, ...] = ()) -> None:
+    """Raise Unsupported unless ``model`` can be stacked: every module must be known by its exact class.
 
     ``also`` lists further classes to accept.
     """
@@ -36,27 +37,25 @@ def obstacle(model: nn.Module, also: tuple[type, ...] = ()) -> str | None:
         kind, name = type(module), type(module).__name__
         if kind in CONTAINERS or kind.__dict__.get("elementwise"):
             if module._parameters or module._buffers:
-                return f"a {name} with parameters of its own"
+                raise Unsupported(f"a {name} with parameters of its own")
         elif kind in NORMS:
             if module.track_running_stats and module.momentum is None:
-                return f"a {name} without momentum"
+                raise Unsupported(f"a {name} without momentum")
         elif kind is nn.Conv2d:
             if module.padding_mode != "zeros":
-                return f"a {name} with padding mode {module.padding_mode}"
+                raise Unsupported(f"a {name} with padding mode {module.padding_mode}")
         elif kind is nn.Flatten:
             if (module.start_dim, module.end_dim) != (1, -1):
-                return f"a {name} of some dimensions only"
+                raise Unsupported(f"a {name} of some dimensions only")
         elif kind not in (*LAYERS, *ELEMENTWISE, *also):
-            return f"a {name}"
-        if hooked(module):
-            return f"a {name} with hooks"
+            raise Unsupported(f"a {name}")
+    require_no_hooks(model)
     if not all(p.requires_grad for p in model.parameters()):
-        return "a parameter that is not trained"
-    return None
+        raise Unsupported("a parameter that is not trained")
 
 
 class Stack:
-    """The models of ``modules`` (no ``obstacle``) as one network, called with the parameters (n, P) of all.
+    """The models of ``modules`` as one network, called with the parameters (n, P) of all.
 
     Activations are (n, channels, samples, height, width), worker first and samples inside channels. Then a 1x1
     convolution and a linear layer are one batched matrix product, and BatchNorm is one over n x channels contiguous
@@ -157,8 +156,8 @@ class Layer(nn.Module):
         self.places = [stack.places.get(id(getattr(self.first, name, None))) for name in ("weight", "bias")]
         self.statistics: tuple[Tensor | None, ...] = None, None
         if getattr(self.first, "track_running_stats", False):
-            self.statistics = tuple(share(modules, name).view(-1) for name in ("running_mean", "running_var"))
-            self.counter = share(modules, "num_batches_tracked")
+            mean, variance, self.counter = (join_buffers([[each] for each in modules], name) for name in STATISTICS)
+            self.statistics = mean.view(-1), variance.view(-1)
 
     def forward(self, x: Tensor) -> Tensor:
         return self.stack.through(self, x)
@@ -186,11 +185,3 @@ class Layer(nn.Module):
             by_batch, momentum = first.training or mean is None, first.momentum or 0.0
             return F.batch_norm(x, mean, var, weight, bias, by_batch, momentum, first.eps)
         return first(x)
-
-
-def share(modules: Sequence[nn.Module], name: str) -> Tensor:
-    """The buffer ``name`` of all modules as one (n, ...) tensor, of which each module's own becomes a view."""
-    stacked = torch.stack([module._buffers[name] for module in modules])
-    for module, row in zip(modules, stacked, strict=True):
-        module._buffers[name] = row
-    return stacked

@@ -7,21 +7,21 @@ import torch
 from torch import Tensor, nn
 
 from aldsgd.engines.loop import Loop, beside
-from aldsgd.engines.stacked_layers import obstacle
+from aldsgd.engines.stacked_layers import require_stackable
 from aldsgd.workers.models import GPT, GRU, Attending
 
 TOKEN_LAYERS = (GPT, GRU, Attending, nn.Embedding, nn.GRU, nn.LayerNorm)
+
+
+def require_replayable(model: nn.Module) -> None:
+    """Accept what can be stacked, and the built-in token models. These neither draw nor depend on the host."""
+    require_stackable(model, also=TOKEN_LAYERS if type(model) in (GPT, GRU) else ())
 
 
 class Streams(Loop):
     """Worker after worker, each on a CUDA stream of its own; on a CPU one after another."""
 
     replayable = True
-
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        """Accept what can be stacked, and the built-in token models. These neither draw nor depend on the host."""
-        return obstacle(model, also=TOKEN_LAYERS if type(model) in (GPT, GRU) else ())
 
     def __init__(self, workers: Any):
         super().__init__(workers)

@@ -4,12 +4,11 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
-from typing import Any
 
 import torch
 from torch import Tensor
 
-from aldsgd.engines.loop import Loop, known
+from aldsgd.engines.loop import Loop, most_threads
 
 
 class Threaded(Loop):
@@ -17,11 +16,6 @@ class Threaded(Loop):
 
     _helpers: ThreadPoolExecutor | None = None
     _threads = 1
-
-    @staticmethod
-    def most_threads(workers: Any) -> int:
-        """Return how many threads can work at once. Random numbers and a custom loss would be shared by all."""
-        return len(workers.modules) if workers.deterministic and known(workers.loss) else 1
 
     def is_ready_for_threads(self) -> bool:
         """Prepare what the threads share, and tell whether they may run the next passes."""
@@ -31,7 +25,7 @@ class Threaded(Loop):
     def threads(self) -> Iterator[None]:
         """Give torch's threads to the workers. Left to torch, they would spin between its operations."""
         before = torch.get_num_threads()
-        count = min(before, self.most_threads(self.workers))
+        count = min(before, most_threads(self.workers))
         if count == 1:
             yield
             return

@@ -1,24 +1,11 @@
 """The names by which options choose, apart from what they stand for, so that ``--help`` loads no torch."""
 
-#: Of ``aldsgd.workers``: local rules, schedules of the rate, initial models, BatchNorm policies, arithmetic, engines.
+#: Of ``aldsgd.workers``: local rules, schedules of the rate, initial models, BatchNorm policies, arithmetic.
 OPTIMIZERS = ("sgd", "adam", "adamw", "muon")
 SCHEDULES = ("steps", "cosine", "constant")
 STARTS = ("different", "same", "mean")
 POLICIES = ("own", "averaged", "augmented", "reestimated", "fresh")
 PRECISIONS = ("float32", "float64", "tf32", "bf16")
-ENGINES = (
-    "auto",
-    "loop",
-    "vmap",
-    "stacked",
-    "compiled",
-    "streams",
-    "fused",
-    "onednn",
-    "unfolded",
-    "products",
-    "triton",
-)
 MODELS = (
     "resnet50_narrow", "wrn28_10", "wrn28_10_authors", "vgg16_bn", "resnet_small", "resnet_small_gn", "cnn", "mlp",
     "mlp_narrow", "logistic", "gru", "gpt",

@@ -3,8 +3,7 @@
 One graph holds the batches, their augmentation, the forward and backward passes and the weight decay. The update has
 one graph for each value of a ``Step`` and each learning rate, unless it runs a user's or edited code. With both
 graphs, the host waits for the device only where an epoch ends.
-Every graph is first compared with a plain step (``aldsgd.training.self_check``). If they differ, the run continues with
-the loop over workers.
+Every graph is first compared with a plain step (``aldsgd.training.self_check``). If they differ, it is not used.
 """
 
 import warnings
@@ -78,7 +77,7 @@ class StepGraphs:
         return self.updates[key][0] if key in self.updates else None
 
     def _check_update(self, replay: "Replay", step: Step, t: int) -> None:
-        """Apply the plain update, and let the run fall back to the loop unless the graph gives the same."""
+        """Apply the plain update, and record no further updates unless the graph gives the same."""
         from aldsgd.training.self_check import check_update, model_buffers
 
         stepper = self.stepper
@@ -96,7 +95,8 @@ class StepGraphs:
             precision=stepper.workers.arithmetic.precision,
         )
         if problem is not None:
-            stepper.fall_back(f"at step {t} {problem}")
+            self.records_updates = False
+            warnings.warn(f"at step {t} {problem}; this run continues without graphs of its updates", stacklevel=2)
 
 
 def _attributes_of(algorithm: Any) -> tuple[Any, ...]:

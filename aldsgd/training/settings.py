@@ -9,19 +9,20 @@ from typing import TYPE_CHECKING, Any
 
 import torch
 
+from aldsgd.engines import ENGINE_CHOICES
 from aldsgd.graphs.links import Link
 from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import Defence
 from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
-from aldsgd.support.choices import ENGINES, POLICIES, PRECISIONS, STARTS
+from aldsgd.support.choices import POLICIES, PRECISIONS, STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, whole
 from aldsgd.training.given import RecordsGiven, derived_default
 from aldsgd.training.options import OPTIMIZER_DEFAULTS, TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
 
 LARGEST = 10**9
-CHOICES = {"precision": PRECISIONS, "start": STARTS, "batchnorm": POLICIES, "engine": ENGINES}
+CHOICES = {"precision": PRECISIONS, "start": STARTS, "batchnorm": POLICIES, "engine": ENGINE_CHOICES}
 #: The fields whose defaults depend on the optimizer.
 OF_THE_OPTIMIZER = frozenset({"lr", "weight_decay"})
 

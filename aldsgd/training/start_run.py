@@ -16,7 +16,6 @@ from torch import nn
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
-from aldsgd.engines.choice import describe_engine
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
@@ -24,6 +23,7 @@ from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, whole
 from aldsgd.tracking import module_state
+from aldsgd.training.engine_choice import choose_engine, describe_engine
 from aldsgd.training.repeatable import ModuleVariables
 from aldsgd.training.result import Result
 from aldsgd.training.resuming.checkpoint import Checkpoints
@@ -98,7 +98,7 @@ def watched(trainer: Trainer, on_record: Watcher | None, progress: bool) -> Resu
     for said in passed_over(trainer) if first else ():
         warnings.warn(said, stacklevel=3)
     default = trainer.workers.engine
-    trainer.choose_engine()
+    choose_engine(trainer)
     if first and (progress or trainer.workers.engine != default):
         print(describe_engine(trainer.workers, trainer.network), file=sys.stderr)
     result = trainer.run(on_record, progress)

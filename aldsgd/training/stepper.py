@@ -23,11 +23,13 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
 from aldsgd.training.cuda_graphs import EventClock, StepGraphs
+from aldsgd.training.engine_choice import settle_engine
 from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
 from aldsgd.training.resuming.checkpoint import layout
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
+from aldsgd.workers.engines import situation_of
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
@@ -52,8 +54,10 @@ class Steps:
 
     #: Whether models may move while a gradient is taken at them as they were.
     apart = False
-    #: Whether ``check_engine`` has run.
+    #: Whether the engine has been chosen and checked.
     checked = False
+    #: Whether the steps may be recorded as CUDA graphs.
+    may_capture = False
     #: The CUDA graphs of the steps, or None if the steps are not recorded.
     graphs: StepGraphs | None = None
     distrust: "FaultyNetwork | None" = None
@@ -94,30 +98,15 @@ class Steps:
         raise NotImplementedError
 
     def check_engine(self) -> None:
-        """Compare a fast engine on a GPU with the plain loop, once, and fall back to the loop if they disagree.
+        """Compare the workers' engine with the plain loop, unless that has been done. Every process must call this."""
+        if not self.checked:
+            settle_engine(self, situation_of(self.workers))
 
-        Every process takes part, and all fall back together, so that the record of the run is true of all workers.
-        """
-        if self.checked or self.workers.device.type != "cuda" or self.workers.engine == "loop":
-            return
-        from aldsgd.training.self_check import check_passes
-
-        self.checked = True
-        passes, decay = self.passes, self.local.decay
-        if passes.plan is None:
-            passes.load(0)
-        step = self.graphs.gradients if self.graphs else partial(passes.gradients, decay=decay)
-        problem = check_passes(passes, step, decay=decay, rounds=2 if self.graphs else 1)
-        failed = self.network.gather(torch.full((len(self.workers.hosted),), float(problem is not None)))
-        if failed.any():
-            self.fall_back(problem or f"this happened in the process of worker {int(failed.argmax())}")
-
-    def fall_back(self, problem: str) -> None:
-        """Continue with the plain loop, warn, and keep the reason for the record of the run."""
-        reason = f"the {self.workers.engine} engine failed its self-check: {problem}"
-        warnings.warn(f"{reason}; this run continues with the plain loop, which is slower", stacklevel=2)
+    def renew_graphs(self) -> None:
+        """Drop the CUDA graphs of an earlier engine, and prepare those of the present one if it can be replayed."""
         self.graphs = None
-        self.workers.use_engine("loop", reason)
+        if self.may_capture and self.workers.device.type == "cuda" and self.workers.path.replayable:
+            self.graphs = StepGraphs(self)
 
     def finish(self, first: int, steps: int) -> Tensor:
         """End an epoch of so many steps, from step ``first`` on: each worker's mean loss over its own. The host waits
@@ -216,8 +205,8 @@ class Stepper(Steps):
 
             self.distrust = distrusted(network, algorithm, self.state, settings)
         self.seen = self.distrust or network
-        if device.type == "cuda" and workers.path.replayable and capture is not False:
-            self.graphs = StepGraphs(self)
+        self.may_capture = capture is not False
+        self.renew_graphs()
         self.timer = EventClock() if device.type == "cuda" else None
         #: The further gradients that the present step declares and has not taken yet.
         self.declared = 0

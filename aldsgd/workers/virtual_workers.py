@@ -16,10 +16,10 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.engines.loop import Loop, Loss
+from aldsgd.data.tasks import Loss
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.streams import torch_seed
-from aldsgd.workers.engines import choose, path_of
+from aldsgd.workers.engines import first_engine, start_engine
 from aldsgd.workers.flat_models import (
     asleep,
     assign,
@@ -51,7 +51,7 @@ class Workers:
         start: "different" random models (released code), "same" (that of worker 0 for all), or "mean" of the n random
             models (MATCHA's code). seed: of the initial models and of dropout.
         loss: (outputs, targets) -> scalar mean loss. device: of parameters and inputs. precision: a name of
-            ``aldsgd.workers.precision``, or None for that of the model. engine: a name of ``aldsgd.workers.engines``,
+            ``aldsgd.workers.precision``, or None for that of the model. engine: a name of ``aldsgd.engines``,
             or "auto". centres: rows without data to host, which start as worker 0's initial model.
 
     Attributes:
@@ -115,7 +115,7 @@ class Workers:
         if self.device.type == "cuda" and any(isinstance(part, nn.RNNBase) for part in first.modules()):
             # torch advises flatten_parameters(), but the weights must stay in ``rows``, where they are mixed.
             warnings.filterwarnings("ignore", "RNN module weights are not part of single contiguous chunk")
-        self.engine, self.engine_reason = choose(engine, self.modules[0], self.device, loss)
+        self.engine, self.engine_reason = first_engine(self, engine)
         self.rows = flat(first).to(self.device, self.dtype).repeat(len(self.hosted) + centres, 1)
         self.parameters = self.rows[: len(self.hosted)]
         self.gradients = torch.zeros_like(self.parameters)
@@ -127,7 +127,7 @@ class Workers:
         self.layout = torch.contiguous_format if self.device.type == "cuda" else torch.preserve_format
         if start == "mean":
             self.parameters.copy_(sum(self.initial(worker).double() for worker in range(n)) / n)
-        self.path = path_of(self)
+        self.path = start_engine(self, self.engine)
 
     def __getstate__(self) -> dict[str, Any]:
         """All but the engine and what follows from the rest, to go to another process or to a file."""
@@ -139,7 +139,7 @@ class Workers:
         vars(self).update(state | {"layout": getattr(torch, state["layout"])})
         self.losses, self.parameters = Losses(self.loss, len(self.hosted)), self.rows[: len(self.hosted)]
         self.gradients = torch.zeros_like(self.parameters)
-        self.path = path_of(self)
+        self.path = start_engine(self, self.engine)
 
     def _check(self, first: nn.Module) -> None:
         """Raise ConfigError unless the models are like ``first``, that of worker 0, and each has tensors of its own."""
@@ -186,8 +186,7 @@ class Workers:
 
     def use_engine(self, name: str, reason: str) -> None:
         """Run all further passes with another engine; ``reason`` goes into the record of the run."""
-        self.engine, self.engine_reason = name, reason
-        self.path = path_of(self)
+        self.path, self.engine, self.engine_reason = start_engine(self, name), name, reason
 
     def part(self) -> None:
         """Give each model tensors of its own again, as its user made them, and no gradients."""
@@ -365,10 +364,10 @@ class Workers:
             return tested(lambda: model(inputs.clone(memory_format=self.layout))).to(self.dtype)
 
     @torch.no_grad()
-    def outputs(self, inputs: Tensor, path: Loop | None = None) -> Tensor:
-        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by the engine or another ``path``."""
+    def outputs(self, inputs: Tensor) -> Tensor:
+        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...)."""
         with self.arithmetic.flags(), self.arithmetic.forward():
-            return (path or self.path).outputs(inputs).to(self.dtype)
+            return self.path.outputs(inputs).to(self.dtype)
 
 
 def is_large_and_grey(inputs: Tensor) -> bool:

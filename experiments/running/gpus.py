@@ -5,6 +5,7 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 
+from aldsgd.engines import ENGINES
 from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, idle_gpus, machine_gpu_count, mig_slices
 from aldsgd.training.signals import signals_as_exceptions
@@ -12,7 +13,7 @@ from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
 
 #: The engines that run only on a CPU.
-CPU_ENGINES = ("fused", "onednn", "unfolded", "products")
+CPU_ENGINES = [name for name, engine in ENGINES.items() if "cuda" not in engine.devices]
 
 
 def with_working_gpus(execution: Execution) -> Execution:

@@ -6,8 +6,8 @@ import re
 from contextlib import suppress
 from typing import NamedTuple
 
+from aldsgd.engines import ENGINE_CHOICES
 from aldsgd.records.store import RunStore
-from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import amount
 from experiments.running.configuration import RunConfig
 
@@ -47,5 +47,5 @@ def checkpointed_setup(store: RunStore, config: RunConfig) -> tuple[str | None, 
                 match state.get("cpu_layout"):
                     case [int(processes), int(threads)] if processes > 0 and threads > 0:
                         layout = Layout(processes, threads)
-                return engine if engine in ENGINES else None, layout
+                return engine if engine in ENGINE_CHOICES else None, layout
     return None, None

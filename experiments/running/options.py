@@ -12,11 +12,11 @@ from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, NoReturn, get_args, get_type_hints
 
+from aldsgd.engines import ENGINE_CHOICES
 from aldsgd.graphs.links import LINKS
 from aldsgd.method.catalogue import choices_of, option
 from aldsgd.network.cluster import under_torchrun
 from aldsgd.support.cache import cache_dir
-from aldsgd.support.choices import ENGINES
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.graph_limits import is_number
@@ -86,7 +86,7 @@ class Execution:
         "auto",
         "how the gradients are computed, which affects only speed and rounding; auto chooses fused for a long CPU run, "
         "and loop is plain PyTorch",
-        ENGINES,
+        ENGINE_CHOICES,
     )
     deterministic: bool = option(
         False,

@@ -8,10 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
-from aldsgd.engines.long_runs import repays_fused
+from aldsgd.engines import ENGINES
+from aldsgd.engines.choice import VECTOR_CHANNELS, Situation, choose
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
-from aldsgd.support.choices import ENGINES
 from aldsgd.support.machine import available_memory
 from experiments.running import estimate
 from experiments.running.arithmetic import Arithmetic
@@ -57,7 +57,7 @@ class Job:
 
     def like(self, partner: Arithmetic | None) -> "Job":
         """Return the job with the engine and the layout of a run on a CPU with which it will be compared."""
-        if partner is None or partner.gpu or partner.engine not in ENGINES[1:]:
+        if partner is None or partner.gpu or partner.engine not in ENGINES:
             return self
         reason = "the engine of the run with which it is compared"
         return replace(self, engine=partner.engine, layout=partner.layout, engine_reason=reason)
@@ -147,9 +147,11 @@ def with_engine(job: Job, execution: Execution) -> Execution:
     # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
     threads = estimate.threads_of(execution) if launched() == 1 else 1
     usable = estimate.fused_threads(job.config, execution, job.workload)
-    if repays_fused(job.plain_seconds, threads=threads, usable_threads=usable):
-        return replace(execution, engine="fused", engine_reason="a long run on a CPU")
-    return execution
+    # A fusable model has convolutions that fill whole vectors, and the run checks all else.
+    name, reason = choose(
+        Situation(seconds=job.plain_seconds, threads=threads, usable_threads=usable, widths=(VECTOR_CHANNELS,))
+    )
+    return replace(execution, engine=name, engine_reason=reason) if name == "fused" else execution
 
 
 def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> Execution:

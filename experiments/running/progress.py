@@ -6,9 +6,9 @@ from pathlib import Path
 
 import torch
 
-from aldsgd.engines.choice import describe_engine
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
+from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.trainer import Trainer
 from aldsgd.training.watching import Lines, TensorBoard, Watcher, everyone
 from experiments.running.configuration import RunConfig

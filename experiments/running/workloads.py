@@ -10,15 +10,16 @@ from functools import partial
 import torch
 from torch import Tensor, nn
 
-from aldsgd.engines.choice import count_operations, narrow_engine
+from aldsgd.engines.choice import OPERATIONS_PER_SECOND, choose
 from aldsgd.engines.fused.compiler import load_library
 from aldsgd.engines.fused.trial import run_trial
-from aldsgd.engines.long_runs import OPERATIONS_PER_SECOND
+from aldsgd.engines.layers import find_obstacle
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import batch_of
-from aldsgd.workers.engines import obstacle_to
+from aldsgd.workers.engines import situation_of_model
 from aldsgd.workers.evaluation import STATISTICS_BATCH
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
@@ -91,9 +92,8 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
 
     # A model that fails here fails again in its run, which reports the cause.
     with suppress(Exception), _example(config, execution) as (model, inputs):
-        convolutional = any(isinstance(layer, nn.Conv2d) for layer in model.modules())
-        # With narrow convolutions, the run itself chooses a faster engine.
-        suits_fused = convolutional and not narrow_engine(model, inputs, threads=1, may_stack=True)
+        situation = replace(situation_of_model(model, inputs), precision=config.precision)
+        is_fusable = ":" in config.model and choose(situation).name == "fused"
         inputs, data = inputs[:2], samples_of(config, execution)
         whole = dataset(*samples_key(config, execution)[0])  # a process keeps this even if it trains on a subset
         for layer in model.modules():
@@ -107,7 +107,7 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
         return Workload(
             samples=len(data.train_inputs),
             sample_ms=known.sample_ms if estimate.is_predictable(config) else counted_ms,
-            fusable=known.fusable or (":" in config.model and suits_fused and config.precision == "float32"),
+            fusable=known.fusable or is_fusable,
             process_bytes=TORCH_BYTES + whole.train_inputs.nbytes + whole.test_inputs.nbytes + scale * activations,
             worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
             deterministic=torch.equal(generator, torch.get_rng_state()),
@@ -133,7 +133,7 @@ def _check_support(config: RunConfig, execution: Execution) -> None:
     if config.precision != "float32":
         raise ConfigError("the fused engine runs only in float32 on a CPU; leave out --engine")
     with _example(config, execution) as (model, _):
-        if obstacle := obstacle_to("fused", model):
+        if obstacle := find_obstacle("fused", model):
             raise ConfigError(f"in {config.model}, the fused engine cannot run {obstacle}; leave out --engine")
 
 

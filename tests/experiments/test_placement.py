@@ -6,8 +6,7 @@ from unittest.mock import patch
 import pytest
 from torch import nn
 
-from aldsgd.engines import long_runs
-from aldsgd.engines.fused import runner
+from aldsgd.engines import check, choice
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
@@ -85,7 +84,7 @@ def test_a_resumed_run_keeps_its_engine_unless_the_user_names_one(engine):
 def test_a_custom_model_is_judged_by_its_operations():
     counted = workloads.measure_workload(RunConfig(model=f"{__name__}:linear"), Execution())
     assert (counted.samples, counted.fusable) == (1438, False)
-    assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 * 1000 / long_runs.OPERATIONS_PER_SECOND)
+    assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 * 1000 / choice.OPERATIONS_PER_SECOND)
 
 
 @pytest.mark.parametrize("model, engine", [("narrow", "auto"), ("wide", "fused")])
@@ -114,20 +113,22 @@ def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
 
 
 @needs_compiler
-@pytest.mark.parametrize("cause", ["needs a C++ compiler", "differs from torch"])
+@pytest.mark.parametrize("cause", ["needs a C++ compiler", "failed its self-check"])
 @pytest.mark.long
 def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(cause, tmp_path, monkeypatch):
-    monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
-    monkeypatch.setattr(long_runs, "FUSED_SECONDS", 0.0)
+    monkeypatch.setattr(choice, "SHORT_SECONDS", 0.0)
+    monkeypatch.setattr(choice, "FUSED_SECONDS", 0.0)
     if "compiler" in cause:
         monkeypatch.setenv("CXX", "no-such-compiler")
         monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path))
     else:
-        monkeypatch.setattr(runner, "TOLERANCE", 0.0)
+        monkeypatch.setattr(check, "tolerance_of", lambda precision: 1e-30)
+        monkeypatch.setattr(check, "MARGIN", 0)
     options = "--model cnn --epochs 1 --train-images 256 --results".split()
     ended = call(run, *options, tmp_path / "auto")
     [line] = ended.err.splitlines()
-    assert ended.code == 0 and line.startswith(f"warning: using plain PyTorch: the fused engine {cause}")
+    assert ended.code == 0 and line.startswith(f"warning: the fused engine {cause}")
+    assert line.endswith("this run continues with the loop engine")
     call(run, *options, tmp_path / "loop", "--engine", "loop")
     [fallen_back], [plain] = (RunStore(tmp_path / name).runs() for name in ("auto", "loop"))
     assert fallen_back.meta["extra"]["engine"] == "loop"

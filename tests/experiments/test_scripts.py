@@ -16,6 +16,7 @@ import paper_tables
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.shards import SPLITS
 from aldsgd.data.tasks import CLASSIFICATION, REGRESSION
+from aldsgd.engines import ENGINE_CHOICES
 from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import DEFENCES
 from aldsgd.network.faults import FAULTS
@@ -23,7 +24,6 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support import choices
-from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers import models, optimizer
 from aldsgd.workers.precision import PRECISIONS
@@ -354,7 +354,15 @@ def test_help_explains_every_option():
     ]
     for field in (*described, *(f for m in METHODS.values() for f in fields(m.options))):
         assert f"--{field.name.replace('_', '-')} " in out and field.metadata["help"] in out, field.name
-    for name in (*METHODS, *DATASETS, *models.NAMES, *ENGINES, *SPLITS, "(default: 0.0005)", "(default: paper:53.8)"):
+    for name in (
+        *METHODS,
+        *DATASETS,
+        *models.NAMES,
+        *ENGINE_CHOICES,
+        *SPLITS,
+        "(default: 0.0005)",
+        "(default: paper:53.8)",
+    ):
         assert name in out, name
 
 
@@ -372,7 +380,7 @@ def test_help_shows_what_people_need_or_the_options_of_a_method():
 def test_names_to_choose_from_are_those_of_what_there_is():
     assert tuple(field.name for field in fields(Clock)) == choices.OF_CLOCK
     homes = {
-        "OPTIMIZERS": optimizer.OPTIMIZERS, "PRECISIONS": PRECISIONS, "ENGINES": ENGINES, "MODELS": models.NAMES,
+        "OPTIMIZERS": optimizer.OPTIMIZERS, "PRECISIONS": PRECISIONS, "MODELS": models.NAMES,
         "FAULTS": FAULTS, "DEFENCES": DEFENCES, "AXES": UNITS, "FORMATS": paper_tables.FORMATS,
         "OF_TABLES": [task.name for task in (CLASSIFICATION, REGRESSION)],
     }  # fmt: skip

@@ -8,14 +8,14 @@ import torch.nn.functional as F
 from torch import nn
 
 from aldsgd import DPSGD, Data, Settings, train
-from aldsgd.engines import choice as engine_choice
-from aldsgd.engines import faster_layers, long_runs, products
+from aldsgd.engines import choice, faster_layers, products
 from aldsgd.engines.faster_layers import onednn_is_faster
 from aldsgd.engines.fused import trial
 from aldsgd.engines.layers import as_sequential
 from aldsgd.graphs import ring
+from aldsgd.training.engine_choice import choose_engine
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers import models
+from aldsgd.workers import engines, models
 from tests.workers.test_fused import Viewed, needs_compiler
 
 GENERATOR = torch.Generator().manual_seed(0)
@@ -54,10 +54,10 @@ def regularised():
 
 @pytest.fixture
 def every_run_is_long(monkeypatch):
-    monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
-    monkeypatch.setattr(long_runs, "FUSED_SECONDS", 0.0)
+    monkeypatch.setattr(choice, "SHORT_SECONDS", 0.0)
+    monkeypatch.setattr(choice, "FUSED_SECONDS", 0.0)
     monkeypatch.setattr(trial, "run_trial", lambda: None)
-    for module in (engine_choice, faster_layers, products):
+    for module in (engines, faster_layers, products):
         monkeypatch.setattr(module, "onednn_is_faster", lambda: torch.backends.cpu.get_cpu_capability() == "AVX512")
 
 
@@ -78,7 +78,7 @@ def every_run_is_long(monkeypatch):
 )
 def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, processor, engine, capsys, monkeypatch):
     monkeypatch.setattr(torch.backends.cpu, "get_cpu_capability", lambda: processor)
-    monkeypatch.setattr(engine_choice, "UNFOLDED_THREADS", torch.get_num_threads())
+    monkeypatch.setattr(choice, "UNFOLDED_THREADS", torch.get_num_threads())
     chosen, loop = (
         train(DPSGD(ring(10)), build, DATA, epochs=2, batch=8, lr=0.01, engine=name) for name in ("auto", "loop")
     )
@@ -95,7 +95,7 @@ def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, processor,
 def test_the_length_of_a_run_decides(epochs, engine, monkeypatch):
     monkeypatch.setattr(trial, "run_trial", lambda: None)
     trainer = trainer_for(DPSGD(ring(4)), models.for_data("resnet_small", DATA), DATA, Settings(epochs=epochs))
-    trainer.choose_engine()
+    choose_engine(trainer)
     assert trainer.workers.engine == engine
 
 
@@ -107,7 +107,7 @@ def test_a_resumed_run_keeps_the_engine_of_its_checkpoint(tmp_path, monkeypatch)
     first, second = (trainer_for(DPSGD(ring(4)), Narrow, DATA, Settings(epochs=3, lr=0.01)) for _ in range(2))
     with pytest.raises(InterruptedError):
         first.run(stop, checkpoints=tmp_path, checkpoint_every=1)
-    monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
+    monkeypatch.setattr(choice, "SHORT_SECONDS", 0.0)
     assert second.run(checkpoints=tmp_path).workers.engine == "loop" and second.begun == 1
 
 
@@ -137,7 +137,7 @@ def test_a_model_that_its_trace_misreads_stays_in_the_loop():
             scores += 1  # torch.fx records this as a new tensor
             return same
 
-    with pytest.warns(UserWarning, match="using plain PyTorch"):
+    with pytest.warns(UserWarning, match="failed its self-check.*continues with the loop engine"):
         assert train(DPSGD(ring(4)), Aliased, DATA, epochs=1, lr=0.01).workers.engine == "loop"
 
 

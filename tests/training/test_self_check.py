@@ -1,7 +1,8 @@
-"""A fast GPU path that fails or computes something else is noticed, and the run gets the numbers of the plain loop."""
+"""A fast GPU path that fails or computes something else is noticed, and the run still gets the loop's numbers."""
 
 import contextlib
 import json
+import re
 import warnings
 from functools import cache
 from unittest.mock import patch
@@ -11,10 +12,10 @@ import torch
 from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, load
+from aldsgd.engines.check import ROUNDING
 from aldsgd.engines.stacked import Stacked
 from aldsgd.graphs import ring
 from aldsgd.training import cuda_graphs, stepper
-from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
 from baselines.related.adsgd import ADSGD
@@ -91,26 +92,36 @@ def broken_replays(is_broken):
     return patch.object(Graph, "replay", patched)
 
 
+#: A fault, the words of its first warning, and the engine that the run ends with. No engine survives broken graphs.
 FAULTS = {
-    "one gradient": (lambda: after(Stacked, "gradients", scale_one_gradient), "it gave gradients that differ .* 1.0%"),
-    "losses": (lambda: after(Stacked, "gradients", lambda _, losses: losses * torch.nan), "it gave losses"),
-    "statistics": (lambda: after(Stacked, "gradients", move_statistics), "it gave BatchNorm statistics"),
-    "evaluation": (lambda: after(Stacked, "outputs", lambda _, outputs: outputs.flip(0)), "it gave evaluation outputs"),
-    "memory": (lambda: patch.object(Stacked, "gradients", out_of_memory), "it raised OutOfMemoryError"),
-    "capture": (lambda: patch.object(torch.cuda, "graph", fail), "its CUDA graph raised RuntimeError: CUDA error"),
-    "every replay": (lambda: broken_replays(lambda graph, replay: True), "its CUDA graph gave"),
-    "later replays": (lambda: broken_replays(lambda graph, replay: replay > 1), "its CUDA graph gave"),
-    "update": (lambda: broken_replays(lambda graph, replay: graph > 1), "at step 1 the CUDA graph of the update gave"),
-    "later updates": (lambda: broken_replays(lambda graph, replay: graph > 1 and replay > 1), "at step 2 the CUDA"),
+    "one gradient": (lambda: after(Stacked, "gradients", scale_one_gradient), "the gradient of .* by 1.0%", "streams"),
+    "losses": (lambda: after(Stacked, "gradients", lambda _, losses: losses * torch.nan), "the loss", "streams"),
+    "statistics": (lambda: after(Stacked, "gradients", move_statistics), "1.running_mean differs", "streams"),
+    "evaluation": (lambda: after(Stacked, "outputs", lambda _, outputs: outputs.flip(0)), "the output in", "streams"),
+    "memory": (lambda: patch.object(Stacked, "gradients", out_of_memory), "it raised OutOfMemoryError", "streams"),
+    "capture": (lambda: patch.object(torch.cuda, "graph", fail), "it raised RuntimeError: CUDA error", "loop"),
+    "every replay": (lambda: broken_replays(lambda graph, replay: True), ".* differs", "loop"),
+    "later replays": (lambda: broken_replays(lambda graph, replay: replay > 1), ".* differs", "loop"),
 }
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("fault, reason", FAULTS.values(), ids=FAULTS)
-def test_a_faulty_fast_path_falls_back_to_the_loop(fault, reason):
-    with fault(), pytest.warns(UserWarning, match=f"stacked engine failed its self-check: {reason}.*plain loop"):
+@pytest.mark.parametrize("fault, reason, engine", FAULTS.values(), ids=FAULTS)
+def test_a_faulty_engine_is_followed_by_the_next_best(fault, reason, engine):
+    with fault(), warnings.catch_warnings(record=True, action="always") as warned:
         trainer, result = trained()
-    assert (trainer.workers.engine, trainer.stepper.captured) == ("loop", False)
+    assert re.match(f"the stacked engine failed its self-check: {reason}.* the streams engine$", str(warned[0].message))
+    assert (trainer.workers.engine, trainer.stepper.captured) == (engine, engine == "streams")
+    torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("step", [1, 2])
+def test_a_faulty_graph_of_an_update_is_dropped_and_the_engine_stays(step):
+    with broken_replays(lambda graph, replay: graph > 1 and replay >= step):
+        with pytest.warns(UserWarning, match=f"at step {step} the CUDA graph of the update gave other values"):
+            trainer, result = trained()
+    assert (trainer.workers.engine, trainer.stepper.captured) == ("stacked", True)
     torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
 
 
@@ -135,7 +146,7 @@ def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():
 def test_asynchronous_runs_check_their_engine_too():
     with FAULTS["evaluation"][0](), pytest.warns(UserWarning, match="failed its self-check"):
         trainer, _ = trained(ADSGD(DPSGD(ring(3), weights="metropolis")), epochs=1)
-    assert trainer.workers.engine == "loop"
+    assert trainer.workers.engine == "streams"
 
 
 def test_a_failed_capture_leaves_the_stream_as_it_was():
@@ -151,22 +162,23 @@ def test_a_failed_capture_leaves_the_stream_as_it_was():
     assert torch.cuda.current_stream() is before
 
 
-def test_the_record_of_a_run_says_why_it_used_the_loop(tmp_path):
+def test_the_record_of_a_run_says_why_it_used_another_engine(tmp_path):
     words = "--model logistic --epochs 1 --train-images 128 --test-images 20 --device cuda".split()
     with FAULTS["every replay"][0](), warnings.catch_warnings(action="ignore"):
         assert call(run_script, *words, "--results", tmp_path).code == 0
     (record,) = (json.dumps(json.loads(path.read_text())) for path in (tmp_path / "runs").glob("*.json"))
-    assert '"engine": "loop"' in record and '"captured": false' in record
-    assert "the stacked engine failed its self-check: its CUDA graph gave" in record
+    assert '"engine": "vmap"' in record and '"captured": false' in record
+    assert "engine failed its self-check" in record
 
 
-def test_tf32_does_not_excuse_a_wrong_sign():
+@pytest.mark.parametrize("precision", ["tf32", "bf16"])
+def test_a_low_precision_does_not_excuse_a_wrong_sign(precision):
     def negate(engine, losses):
         engine.workers.gradients.neg_()
         return losses
 
-    # A deep network amplifies the rounding of TF32 about as much.
-    with patch.dict(ROUNDING, tf32=3.0), after(Stacked, "gradients", negate):
-        with pytest.warns(UserWarning, match="gradients that differ"):
-            trainer, _ = trained(precision="tf32", engine="stacked", epochs=1)
-    assert (trainer.workers.engine, trainer.workers.arithmetic.precision) == ("loop", "tf32")
+    # A deep network amplifies their rounding about as much.
+    with patch.dict(ROUNDING, {precision: 3.0}), after(Stacked, "gradients", negate):
+        with pytest.warns(UserWarning, match="the gradient of .* differs"):
+            trainer, _ = trained(precision=precision, engine="stacked", epochs=1)
+    assert (trainer.workers.engine, trainer.workers.arithmetic.precision) == ("streams", precision)

@@ -12,6 +12,7 @@ from torch.nn import functional as F
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.shards import normalise
+from aldsgd.engines.layers import find_obstacle
 from aldsgd.engines.loop import known
 from aldsgd.graphs import ring
 from aldsgd.support.choices import POLICIES
@@ -19,7 +20,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.workers.engines import engine_class
 from aldsgd.workers.flat_models import untrained
 from aldsgd.workers.virtual_workers import Workers, initial_model
 from baselines.dpsgd import DPSGD
@@ -63,7 +63,7 @@ def test_an_engine_gives_the_numbers_of_the_loop_or_refuses(name, engine):
     try:
         found = finished(name, engine)
     except ConfigError as refusal:
-        assert f"the {engine} engine cannot stack a" in str(refusal) and "\n" not in str(refusal)
+        assert f"the {engine} engine cannot run a" in str(refusal) and "\n" not in str(refusal)
         return
     assert found[2].workers.engine == engine
     assert_same(found, by_loop(name))
@@ -121,13 +121,13 @@ def zoo_start(name):
 
 def test_what_vmap_can_run_can_be_compiled():
     model = nn.Sequential(nn.Flatten(), nn.LayerNorm(4), nn.Linear(4, 2))
-    assert engine_class("stacked").obstacle(model) and engine_class("compiled").obstacle(model) is None
+    assert find_obstacle("stacked", model) and find_obstacle("compiled", model) is None
 
 
 @pytest.mark.filterwarnings("ignore:.*is deprecated in favor of")
 def test_each_engine_runs_several_models_of_the_zoo():
     for engine in ENGINES:
-        ran = [name for name, (build, _) in zoo.MODELS.items() if engine_class(engine).obstacle(build()) is None]
+        ran = [name for name, (build, _) in zoo.MODELS.items() if find_obstacle(engine, build()) is None]
         assert "mlp" in ran and len(ran) >= 5
 
 
@@ -211,7 +211,7 @@ def test_gradients_of_some_workers_are_those_of_the_full_call(name, engine):
     try:
         full, some = make(), make()
     except ConfigError:
-        assert engine_class(engine).obstacle(build())
+        assert find_obstacle(engine, build())
         return
     for workers in (full, some):
         workers.gradients.fill_(7.0)

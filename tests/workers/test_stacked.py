@@ -12,6 +12,7 @@ both are recorded by experiments/tools/bench/agreement.py.
 """
 
 import statistics
+from dataclasses import replace
 
 import pytest
 import torch
@@ -20,7 +21,8 @@ from torch import nn
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data, load
 from aldsgd.data.tasks import CLASSIFICATION
-from aldsgd.engines.stacked_layers import obstacle
+from aldsgd.engines.choice import choose
+from aldsgd.engines.layers import find_obstacle
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import POLICIES
@@ -31,7 +33,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
-from aldsgd.workers.engines import choose
+from aldsgd.workers.engines import situation_of_model
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.virtual_workers import Workers
@@ -241,20 +243,24 @@ class Own(nn.Sequential):
     ],
 )
 def test_what_cannot_be_stacked_says_why_and_takes_the_plain_path(build, words):
-    assert choose("auto", build(), torch.device("cuda"))[0] in ("loop", "vmap")
+    assert short_run_takes(build(), "cuda") in ("loop", "vmap")
     for engine in ("stacked", "streams"):
         with pytest.raises(ConfigError, match=words):
             Workers(build, range(2), 2, engine=engine)
-    assert words in obstacle(build())
+    assert words in find_obstacle("stacked", build(), may_trace=False)
     workers = Workers(build, range(2), 2, engine="loop")
     assert workers.engine_reason == "asked for"
+
+
+def short_run_takes(model, device):
+    return choose(replace(situation_of_model(model), device=device, seconds=0.0)).name
 
 
 def test_every_model_of_images_is_replayed_on_a_gpu_and_stays_on_its_path_on_a_cpu():
     for name in set(models.NAMES) - set(models.TOKEN_MODELS):
         with torch.device("meta"):
             model = models.build(name, 10, (3, 32, 32))
-        chosen = [choose("auto", model, torch.device(device))[0] for device in ("cuda", "cpu")]
+        chosen = [short_run_takes(model, device) for device in ("cuda", "cpu")]
         assert chosen == (["stacked", "vmap"] if name in ("mlp", "mlp_narrow", "logistic") else ["streams", "loop"])
 
 

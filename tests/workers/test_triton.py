@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import sys
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,12 +14,13 @@ import torch
 from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, load, train
-from aldsgd.engines.choice import TRITON_STEPS, fastest_gpu_engine
+from aldsgd.engines.choice import TRITON_STEPS, choose
 from aldsgd.engines.gpu import requirements
+from aldsgd.engines.layers import find_obstacle
 from aldsgd.graphs import ring
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers import models
-from aldsgd.workers.engines import obstacle_to
+from aldsgd.workers.engines import situation_of
 from aldsgd.workers.virtual_workers import Workers
 from tests.helpers.pretended_gpu import REAL_GPU, pretended
 from tests.helpers.triton_checks import NETWORKS, errors, network
@@ -77,7 +79,7 @@ class OtherInEvaluation(nn.Module):
     ],
 )
 def test_a_model_that_the_kernels_would_get_wrong_is_rejected(build, words):
-    assert words in obstacle_to("triton", build())
+    assert words in find_obstacle("triton", build())
 
 
 @pytest.fixture
@@ -92,7 +94,7 @@ def ampere(monkeypatch):
 
 def chosen(steps=TRITON_STEPS, model="cnn", **options):
     workers = Workers(partial(models.build, model, 10, (3, 8, 8)), range(2), 2, device="cuda", **options)
-    return fastest_gpu_engine(workers, steps)
+    return choose(replace(situation_of(workers), replayed_steps=steps))
 
 
 def test_a_long_run_of_a_fitting_model_takes_the_engine(ampere):

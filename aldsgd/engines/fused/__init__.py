@@ -7,7 +7,6 @@ skip connection and the ReLU are optional.
 - ``compiler`` builds the C++ sources in ``csrc/`` and caches the library.
 - ``memory`` places the activations.
 - ``trunk`` calls the library.
-- ``check`` compares a stretch with torch.
 - ``runner`` puts these together into a forward pass that autograd can differentiate.
 - ``trial`` tries a new library in another process, where a crash does no harm.
 """

@@ -6,11 +6,8 @@ from typing import Any
 from torch import Tensor, nn
 
 from aldsgd.engines.fused.runner import FusedModel, FusedRunner
-from aldsgd.engines.fused.structure import require_stretches
 from aldsgd.engines.fused.trunk import CACHED_WEIGHTS, LARGE_CHUNK
-from aldsgd.engines.layers import Unsupported
 from aldsgd.engines.threaded import Threaded
-from aldsgd.support.errors import ConfigError
 
 
 class Fused(Threaded):
@@ -18,8 +15,6 @@ class Fused(Threaded):
 
     def __init__(self, workers: Any):
         super().__init__(workers)
-        if workers.arithmetic.precision != "float32" or workers.device.type != "cpu":
-            raise ConfigError("the fused engine runs only in float32 on a CPU; use engine='loop'")
         self.runner = FusedRunner()
         self._models = {module: FusedModel(self.runner, module) for module in workers.modules}
         # Each batch converts the weights anew. But between stretches, the activations of a whole batch go through
@@ -27,14 +22,6 @@ class Fused(Threaded):
         program = self._models[workers.modules[0]].program()
         if program and workers.parameters.shape[1] <= CACHED_WEIGHTS:
             self.test_batch = 64 if len(program.stretches) > 1 else 256
-
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        try:
-            require_stretches(model)
-        except Unsupported as unsupported:
-            return str(unsupported)
-        return None
 
     def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
         return self._models[module](inputs)

@@ -1,7 +1,6 @@
 """Memory for the activations of the fused engine: one block of the size that is needed, in huge pages if possible."""
 
 import contextlib
-import ctypes
 import mmap
 import sys
 from dataclasses import dataclass
@@ -14,12 +13,6 @@ CACHE_LINE_FLOATS = 16
 #: Floats left free after each buffer. The kernels may read one vector past the end of the images, and buffers whose
 #: sizes are powers of two would otherwise compete for the same cache sets.
 PADDING_FLOATS = 13 * CACHE_LINE_FLOATS
-
-
-def release_freed_memory() -> None:
-    """Return to the system what torch's own passes have freed. glibc would keep it, and the engine never reuses it."""
-    if sys.platform == "linux" and (trim := getattr(ctypes.CDLL(None), "malloc_trim", None)):
-        trim(0)
 
 
 def _new_block(floats: int) -> Tensor:

@@ -3,7 +3,6 @@
 import threading
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from math import isnan
 from typing import Any, cast
 
 import torch
@@ -11,16 +10,12 @@ from torch import Tensor, fx, nn
 from torch.overrides import wrap_torch_function
 
 from aldsgd.engines.faster_layers import FasterLayers
-from aldsgd.engines.fused.check import InTorch, measure_errors
 from aldsgd.engines.fused.compiler import load_library
-from aldsgd.engines.fused.memory import release_freed_memory
 from aldsgd.engines.fused.structure import CHANNEL_MULTIPLE, Stretch, Unit, find_stretches
 from aldsgd.engines.fused.trunk import InferenceTrunk, Layers, StatisticsTrunk, TrainingTrunk, pack_parameters
 from aldsgd.engines.layers import Unsupported, is_standard, trace
 from aldsgd.support.errors import ConfigError
 
-#: The largest relative error that the check of a stretch accepts. Rounding gives about 1e-5.
-TOLERANCE = 5e-3
 #: A model whose attributes follow a schedule needs ever new programs. This many are kept.
 MOST_PROGRAMS = 1024
 
@@ -72,18 +67,13 @@ class FusedRunner:
     Args:
         lanes: The number of floats in a vector. By default, the widest that the processor has.
 
-    Attributes:
-        errors: The relative errors that the checks of the stretches have measured.
-
     Raises:
         ConfigError: The engine cannot be compiled.
     """
 
     def __init__(self, *, lanes: int | None = None):
         self.library = load_library(lanes)
-        self.errors: dict[str, float] = {}
         self.programs: dict[tuple, Program | None] = {}
-        self._checked: set[tuple] = set()
         self.per_thread = threading.local()
 
     def program(self, model: nn.Module, state: tuple) -> Program | None:
@@ -109,24 +99,14 @@ class FusedRunner:
             trunks[key] = InferenceTrunk(self.library, stretch.units, layers, x.shape[1:], self.shared_memory)
         return trunks[key]
 
-    def training_trunk(self, model: nn.Module, stretch: Stretch, layers: Layers, x: Tensor) -> TrainingTrunk:
-        """Return this thread's memory for training a stretch. The first use with each shape is compared with torch.
-
-        Raises:
-            ConfigError: The kernels differ from torch.
-        """
+    def training_trunk(self, stretch: Stretch, layers: Layers, x: Tensor) -> TrainingTrunk:
+        """Return this thread's memory for training a stretch."""
         trunks = vars(self.per_thread).setdefault("training", {})
         key = stretch.units, x.shape, x.requires_grad
         if key not in trunks:
             trunks[key] = TrainingTrunk(
                 self.library, stretch.units, layers, x.shape, self.shared_memory, input_gradient=x.requires_grad
             )
-        if key not in self._checked:
-            errors = measure_errors(model, stretch, trunks[key], x)
-            self.errors |= errors
-            _require_agreement(errors)
-            self._checked.add(key)
-            release_freed_memory()
         return trunks[key]
 
 
@@ -188,15 +168,30 @@ class BoundStretches:
             return InTorch(model, stretch).compute(x)
 
         if with_gradients:
-            output = TrainStretch.apply(
-                x, layers[0][0].weight, runner.training_trunk(model, stretch, layers, x), layers
-            )
+            output = TrainStretch.apply(x, layers[0][0].weight, runner.training_trunk(stretch, layers, x), layers)
         else:
             trunk = StatisticsTrunk(runner.library, stretch.units, layers, x.shape, runner.shared_memory)
             output = trunk.forward(pack_parameters(layers), x)
         if norms:
             torch._foreach_add_([cast(Tensor, norm.num_batches_tracked) for norm in norms], 1)
         return output
+
+
+class InTorch(fx.Interpreter):
+    """Runs the nodes of a stretch with torch, on the layers of ``model``."""
+
+    def __init__(self, model: nn.Module, stretch: Stretch):
+        super().__init__(model, graph=stretch.input.graph)
+        self.stretch = stretch
+
+    def compute(self, x: Tensor) -> Tensor:
+        """Return the output of the stretch."""
+        self.env = {self.stretch.input: x}
+        for node in self.stretch.nodes:
+            self.env[node] = self.run_node(node)
+            for finished in self.user_to_last_uses.get(node, ()):
+                del self.env[finished]
+        return torch.as_tensor(self.env.pop(node))
 
 
 class TrainStretch(torch.autograd.Function):
@@ -219,12 +214,3 @@ class TrainStretch(torch.autograd.Function):
         input_gradient = ctx.trunk.backward(ctx.parameters, ctx.saved_tensors[0], gradient)
         torch.autograd.graph.increment_version(ctx.gradients)  # which tells the optimizer that they were used
         return input_gradient, None, None, None
-
-
-def _require_agreement(errors: dict[str, float]) -> None:
-    for quantity, error in errors.items():
-        if isnan(error) or error > TOLERANCE:
-            raise ConfigError(
-                f"the fused engine differs from torch in {quantity} (relative error {error:.1e}, at most "
-                f"{TOLERANCE:.0e} is accepted); use engine='loop'"
-            )

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 import torch
 from torch import fx, nn
 
-from aldsgd.engines.layers import LAYERS, Unsupported, trace
+from aldsgd.engines.layers import LAYERS, Unsupported, norm_problem, padding_of, trace
 from aldsgd.workers.flat_models import lent
 
 #: Stands for the input of a stretch wherever a unit's position is expected.
@@ -132,8 +132,7 @@ def _classify(model: nn.Module, graph: fx.Graph) -> dict[fx.Node, str | None]:
         if type(module) is nn.Conv2d:
             return None if _convolution_problem(module) else "conv"
         if type(module) is nn.BatchNorm2d:
-            needed = (module.weight, module.bias, module.running_mean, module.momentum)
-            return "norm" if module.track_running_stats and all(each is not None for each in needed) else None
+            return None if norm_problem(module) else "norm"
         return {nn.ReLU: "relu", nn.Identity: "identity"}.get(type(module))
 
     def kind_of(node: fx.Node) -> str | None:
@@ -148,15 +147,8 @@ def _classify(model: nn.Module, graph: fx.Graph) -> dict[fx.Node, str | None]:
     return {node: kind_of(node) for node in graph.nodes}
 
 
-def padding_of(conv: nn.Conv2d) -> int:
-    """Return the number of zeros around the input."""
-    if isinstance(conv.padding, str):
-        return conv.kernel_size[0] // 2 if conv.padding == "same" else 0
-    return conv.padding[0]
-
-
 def _convolution_problem(conv: nn.Conv2d) -> str | None:
-    size, padding = conv.kernel_size[0], padding_of(conv)
+    size, padding = conv.kernel_size[0], padding_of(conv)[0]
     symmetric = conv.padding in ("valid", (padding, padding)) or (conv.padding == "same" and size % 2 == 1)
     problems = {
         "groups": conv.groups != 1,

@@ -9,13 +9,14 @@ from contextlib import suppress
 import torch
 from torch import nn
 
+from aldsgd.engines.check import BATCHES, compare_with_loop
 from aldsgd.engines.fused.compiler import is_intact, library_path
-from aldsgd.engines.fused.runner import FusedModel, FusedRunner
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.pool import KILLED, describe_exit
 from aldsgd.support.streams import FIXED_SEED, torch_seed
 from aldsgd.tracking import source
 from aldsgd.workers.models import BasicBlock, Bottleneck
+from aldsgd.workers.virtual_workers import Workers
 
 TIMEOUT_SECONDS = 600
 
@@ -65,20 +66,18 @@ def _run_in_new_process() -> subprocess.CompletedProcess[bytes]:
                 file.unlink(missing_ok=True)
 
 
-def _try_kernels() -> None:
+def _build_model() -> nn.Module:
     # These widths reach all sizes of tiles in csrc/matmul.h.
     blocks = Bottleneck(16, 16, 1), Bottleneck(64, 32, 2), BasicBlock(128, 48, 1), Bottleneck(48, 64, 1)
-    model, images = (
-        nn.Sequential(nn.Conv2d(3, 16, 3, padding=1), *blocks, nn.Conv2d(256, 96, 3)),
-        torch.randn(5, 3, 8, 8),
-    )
-    for parameter in model.parameters():
-        parameter.grad = torch.zeros_like(parameter)
-    fused = FusedModel(FusedRunner(), model)
-    fused(images)
-    model.eval()
-    with torch.no_grad():
-        fused(images)
+    return nn.Sequential(nn.Conv2d(3, 16, 3, padding=1), *blocks, nn.Conv2d(256, 96, 3), nn.Flatten())
+
+
+def _try_kernels() -> None:
+    workers = Workers(_build_model, range(1), 1, engine="fused")
+    batches = [(torch.randn(1, 5, 3, 8, 8), torch.randint(96, (1, 5))) for _ in range(BATCHES)]
+    difference = compare_with_loop(workers, batches.__getitem__, lambda t: workers.compute_gradients(*batches[t], t))
+    if difference.problem:
+        raise ConfigError(f"the fused engine failed its self-check: {difference.problem}; use engine='loop'")
 
 
 if __name__ == "__main__":

@@ -9,7 +9,8 @@ import torch
 from torch import Tensor, nn
 
 from aldsgd.engines.fused.memory import Arena, Buffer
-from aldsgd.engines.fused.structure import INPUT, Unit, padding_of
+from aldsgd.engines.fused.structure import INPUT, Unit
+from aldsgd.engines.layers import padding_of
 from aldsgd.support.errors import ConfigError
 
 #: The convolution and the BatchNorm, if any, of each unit in one worker's model.
@@ -73,7 +74,7 @@ def activation_shapes(units: Sequence[Unit], layers: Layers, image: Shape) -> di
     shapes = {INPUT: image}
     for index, (unit, (conv, norm)) in enumerate(zip(units, layers, strict=True)):
         *sides, channels = shapes[unit.x]
-        height, width = ((side + 2 * padding_of(conv) - conv.kernel_size[0]) // conv.stride[0] + 1 for side in sides)
+        height, width = ((side + 2 * padding_of(conv)[0] - conv.kernel_size[0]) // conv.stride[0] + 1 for side in sides)
         shapes[index] = (height, width, conv.out_channels)
         if channels != conv.in_channels or min(height, width) < 1 or (norm and norm.num_features != conv.out_channels):
             raise ConfigError(f"the shapes do not match at {unit.conv} of the model")
@@ -89,7 +90,7 @@ def describe_unit(unit: Unit, conv: nn.Conv2d, input_shape: Shape, output_shape:
         out_channels=conv.out_channels,
         kernel_size=conv.kernel_size[0],
         stride=conv.stride[0],
-        padding=padding_of(conv),
+        padding=padding_of(conv)[0],
         in_height=input_shape[0],
         in_width=input_shape[1],
         out_height=output_shape[0],

@@ -10,9 +10,9 @@ import triton
 from torch import Tensor
 
 from aldsgd.engines.gpu import kernels
-from aldsgd.engines.gpu.layout import Layout, obstacle, units_of
+from aldsgd.engines.gpu.layout import Layout, units_of
 from aldsgd.engines.gpu.trunk import Pass
-from aldsgd.engines.layers import is_standard
+from aldsgd.engines.layers import STATISTICS, find_obstacle, is_standard, join_buffers
 from aldsgd.engines.loop import Loop, beside
 from aldsgd.engines.stacked import Stacked, worker_losses
 from aldsgd.support.errors import ConfigError
@@ -33,7 +33,7 @@ class Triton(Loop):
         self.units, _ = units_of(workers.modules[0])
         self.norms = [[module.get_submodule(unit.norm) for unit in self.units] for module in workers.modules]
         self.settings = self._norm_settings()
-        self.mean, self.variance, self.counts = map(self._join, ("running_mean", "running_var", "num_batches_tracked"))
+        self.mean, self.variance, self.counts = (join_buffers(self.norms, name) for name in STATISTICS)
         self.layouts: dict[tuple[int, int], Layout] = {}
         self.compiled: set[tuple[Layout, str]] = set()
         self.groups = [slice(start, start + Stacked.GROUP) for start in range(0, len(workers.modules), Stacked.GROUP)]
@@ -51,17 +51,9 @@ class Triton(Loop):
         model = self.workers.modules[0]
         changed = self._norm_settings() != self.settings
         if not changed and not all(map(is_standard, model.modules())):
-            changed = obstacle(model) is not None or units_of(model)[0] != self.units
+            changed = find_obstacle("triton", model) is not None or units_of(model)[0] != self.units
         if changed:
             self.workers.use_engine("loop", "the model changed during the run")
-
-    def _join(self, name: str) -> Tensor:
-        """Return one buffer of all BatchNorms as a tensor (w, ...), of which their own buffers become views."""
-        joined = torch.stack([torch.cat([getattr(norm, name).view(-1) for norm in own]) for own in self.norms])
-        for own, row in zip(self.norms, joined, strict=True):
-            for norm, part in zip(own, row.split([getattr(norm, name).numel() for norm in own]), strict=True):
-                norm._buffers[name] = part.view_as(getattr(norm, name))
-        return joined
 
     def _layout(self, inputs: Tensor) -> Layout:
         size = inputs.shape[-2], inputs.shape[-1]

@@ -10,8 +10,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.engines.fused.structure import CHANNEL_MULTIPLE, INPUT, Unit, find_stretches, padding_of
-from aldsgd.engines.layers import Unsupported, trace
+from aldsgd.engines.fused.structure import CHANNEL_MULTIPLE, INPUT, Unit, find_stretches
+from aldsgd.engines.layers import Unsupported, padding_of, trace
 from aldsgd.workers.flat_models import lent, same_modes, trainable
 
 HEAD = (nn.AdaptiveAvgPool2d, nn.Flatten, nn.Linear)
@@ -102,21 +102,13 @@ def units_of(model: nn.Module) -> tuple[tuple[Unit, ...], nn.Linear]:
     return units, linear
 
 
-def obstacle(model: nn.Module) -> str | None:
-    """Return what in ``model`` the kernels cannot run, or None."""
-    try:
-        units_of(model)
-    except Unsupported as unsupported:
-        return str(unsupported)
-    return None
-
-
 def _layers(model: nn.Module, units: tuple[Unit, ...], size: tuple[int, int]) -> list[Layer]:
     layers, sizes, channel, weight = list[Layer](), {INPUT: size}, 0, 0
     convolutions: dict[Unit, Any] = {unit: model.get_submodule(unit.conv) for unit in units}
     for position, (unit, conv) in enumerate(convolutions.items()):
         inputs = conv.in_channels + -conv.in_channels % CHANNEL_MULTIPLE
-        shape = Shape(inputs, conv.out_channels, conv.kernel_size[0], conv.stride[0], padding_of(conv), *sizes[unit.x])
+        pad = padding_of(conv)[0]
+        shape = Shape(inputs, conv.out_channels, conv.kernel_size[0], conv.stride[0], pad, *sizes[unit.x])
         sizes[position] = shape.y_height, shape.y_width
         if unit.skip is not None and (layers[unit.skip].shape.outputs, sizes[unit.skip]) != (
             shape.outputs,

@@ -1,7 +1,6 @@
 """Find out whether the Triton kernels can run on this machine with these settings."""
 
 import os
-from typing import Any
 
 import torch
 
@@ -11,15 +10,13 @@ from aldsgd.support.errors import one_line
 OLDEST_CAPABILITY = 8, 0
 
 
-def unmet_requirement(workers: Any) -> str | None:
-    """Return why the engine cannot run these workers' passes, as the end of "the triton engine ...", or None."""
-    if workers.arithmetic.precision == "float64":
-        return "does not run in float64"
+def unmet_requirement(device: torch.device) -> str | None:
+    """Return why the engine cannot run on this device, as the end of "the triton engine ...", or None."""
     if torch.are_deterministic_algorithms_enabled():
         return "is not deterministic, because it adds in any order"
-    if workers.device.type != "cuda":
+    if device.type != "cuda":
         return None if os.environ.get("TRITON_INTERPRET") == "1" else "needs a GPU"
-    gpu = torch.cuda.get_device_properties(workers.device)
+    gpu = torch.cuda.get_device_properties(device)
     if torch.version.hip or (gpu.major, gpu.minor) < OLDEST_CAPABILITY:
         return "needs an NVIDIA GPU of the Ampere generation or newer"
     try:

@@ -9,13 +9,10 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.engines.layers import Unsupported
 from aldsgd.engines.loop import Layered, Loop
 from aldsgd.engines.products import cross_entropy_with_gradient
 from aldsgd.engines.threaded import Threaded
 from aldsgd.engines.unfolded.program import Chain, Program
-from aldsgd.engines.unfolded.structure import read_steps
-from aldsgd.support.errors import ConfigError
 
 #: In evaluation, this many images go through all layers together, so that their activations stay in the cache.
 CHUNK = 32
@@ -27,21 +24,11 @@ class Unfolded(Threaded, Layered):
     test_batch = 8 * CHUNK
 
     def __init__(self, workers: Any):
-        super().__init__(workers)
-        if workers.arithmetic.precision == "bf16" or workers.device.type != "cpu":
-            raise ConfigError("the unfolded engine runs only in float32 or float64 on a CPU; use engine='loop'")
+        super().__init__(workers, "unfolded")
         self._chains = dict(zip(workers.modules, map(Chain, workers.modules, self.networks), strict=True))
         self._loop = Loop(workers)
         #: The programs that no thread is using.
         self._idle: dict[tuple, list[Program]] = {}
-
-    @staticmethod
-    def obstacle(model: nn.Module) -> str | None:
-        try:
-            read_steps(model)
-        except Unsupported as unsupported:
-            return str(unsupported)
-        return None
 
     @contextmanager
     def _program(self, chain: Chain, inputs: Tensor, *, training: bool) -> Iterator[Program]:

@@ -7,7 +7,7 @@ matrices of neighbouring rows can overlap in memory (Cho and Brand 2017, arXiv 1
 import torch
 from torch import Tensor, nn
 
-from aldsgd.engines.unfolded.structure import padding_of
+from aldsgd.engines.layers import padding_of
 from aldsgd.engines.unfolded.tape import Tape
 
 #: With fewer output channels, MKL computes the gradient of the weight faster than its transpose.

@@ -6,9 +6,8 @@ from typing import Any
 
 from torch import nn
 
-from aldsgd.engines.layers import Unsupported
+from aldsgd.engines.layers import Unsupported, norm_problem, require_no_hooks, require_single_uses
 from aldsgd.engines.stacked_layers import ELEMENTWISE, NORMS, POOLS
-from aldsgd.workers.flat_models import hooked
 
 DROPOUTS = (nn.Dropout, nn.Dropout2d)
 
@@ -41,9 +40,7 @@ def read_steps(model: nn.Module) -> list[Block | nn.Module]:
     Raises:
         Unsupported: The model is no such chain.
     """
-    for module in model.modules():
-        if hooked(module):
-            raise Unsupported(f"a {type(module).__name__} with hooks")
+    require_no_hooks(model)
     layers, steps, is_flat = list(_layers_of(model)), list[Block | nn.Module](), False
     for layer in layers:
         if problem := _problem_of(layer, is_flat=is_flat):
@@ -54,9 +51,7 @@ def read_steps(model: nn.Module) -> list[Block | nn.Module]:
         if type(layer) in NORMS:
             raise Unsupported("a BatchNorm that does not directly follow a convolution or a linear layer")
         steps.append(Block(layer) if type(layer) in (nn.Conv2d, nn.Linear) else layer)
-    used = [parameter for layer in layers for parameter in layer.parameters()]
-    if sorted(map(id, used)) != sorted(id(parameter) for parameter in model.parameters() if parameter.requires_grad):
-        raise Unsupported("a parameter that is frozen, or not used exactly once")
+    require_single_uses(model, layers)
     if not (is_flat and any(type(layer) is nn.Conv2d for layer in layers)):
         raise Unsupported("a model other than convolutions followed by a Flatten")
     return steps
@@ -83,9 +78,7 @@ def _problem_of(layer: Any, *, is_flat: bool) -> str | None:
         }
         return next((f"a convolution with {problem}" for problem, present in problems.items() if present), None)
     if kind in NORMS:
-        needed = layer.weight, layer.bias, layer.running_mean, layer.momentum
-        is_complete = layer.track_running_stats and all(part is not None for part in needed)
-        return None if is_complete else f"a {name} without a weight, a bias, running statistics or momentum"
+        return norm_problem(layer)
     if kind is nn.Flatten:
         return None if (layer.start_dim, layer.end_dim) == (1, -1) else "a Flatten of some dimensions only"
     if kind in (nn.Linear, nn.LogSoftmax):
@@ -93,13 +86,6 @@ def _problem_of(layer: Any, *, is_flat: bool) -> str | None:
     if kind in (*POOLS, nn.Dropout2d):
         return f"a {name} on features" if is_flat else None
     return None if kind in (*ELEMENTWISE, nn.Dropout) else f"a {name}"
-
-
-def padding_of(conv: nn.Conv2d) -> tuple[int, ...]:
-    """Return the number of zeros above and beside the input."""
-    if isinstance(conv.padding, str):
-        return tuple(size // 2 if conv.padding == "same" else 0 for size in conv.kernel_size)
-    return conv.padding
 
 
 def halves(pool: nn.MaxPool2d | nn.AvgPool2d) -> bool:

@@ -13,6 +13,7 @@ import torch
 from aldsgd.support import attempt
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.resuming.mid_epoch import MidEpoch
+from aldsgd.training.resuming.saving import describe_position
 from aldsgd.training.signals import TimeUp, deferred_signals, raise_stop
 
 #: What a process wants, in order of urgency. A signal is SIGNAL plus its number.
@@ -114,7 +115,7 @@ class Checkpointer:
         if self.network.rank == 0:
             _BEFORE_SAVING.get()()
         self.trainer.save(self.store, complete_epochs, self.rows, mid_epoch)
-        position = self.trainer.describe_position(complete_epochs, mid_epoch)
+        position = describe_position(self.trainer.settings.epochs, complete_epochs, mid_epoch)
         if position != self.trainer.resumed:
             attempt.record_progress()
         self._saved_at = time.perf_counter()

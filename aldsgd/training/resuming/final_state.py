@@ -13,6 +13,7 @@ from torch import Tensor
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.resuming.mid_epoch import MidEpoch
+from aldsgd.training.resuming.saving import progress_of
 
 
 @dataclass(frozen=True)
@@ -34,7 +35,7 @@ class FinalState:
         workers = range(trainer.algorithm.n)
         last = [row["train_loss"] for row in rows if row["epoch"] == epochs and row["worker"] in workers]
         unevaluated = MidEpoch(trainer.steps, train_loss=[math.nan if loss is None else loss for loss in last])
-        progress = trainer.progress(epochs - 1, [row for row in rows if row["epoch"] < epochs])
+        progress = progress_of(trainer, epochs - 1, [row for row in rows if row["epoch"] < epochs])
         progress |= {"step": epochs * trainer.steps, "mid_epoch": asdict(unevaluated)}
         hosted = {i: _on_cpu(stepper.tensors(i)) for i in stepper.hosted}
         tensors = [hosted.get(i) or _shapes_only(stepper.tensors(i)) for i in range(stepper.files)]

@@ -25,9 +25,11 @@ from aldsgd.data.datasets import content_hash
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import check_step
 from aldsgd.method.iteration import State, advance, started
+from aldsgd.network.cluster import independence_hint
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest, ours, plain
 from aldsgd.tracking import module_state
+from aldsgd.tracking.source_digests import source_digests
 from aldsgd.training.settings import Settings
 from aldsgd.workers.flat_models import lent, trainable
 from aldsgd.workers.optimizer import LocalRule
@@ -203,3 +205,20 @@ def common_of(trainer: Any) -> dict[str, Any]:
 def release(version: str) -> str:
     """ "2.14" of "2.14.1+cu130": what draws and rounds alike."""
     return ".".join(version.split(".")[:2])
+
+
+def check_processes_agree(trainer: Any, common: dict[str, Any]) -> None:
+    """Raise ConfigError unless all processes have the same source, data, settings, model and ``common``."""
+    methods = [trainer.algorithm, *vars(trainer.algorithm).get("made_with", {}).values()]
+    model = [trainer.build, *trainer.workers.modules[0].modules()]
+    users_code = [*methods, *model, trainer.task.loss, trainer.settings.schedule]
+    trainer.network.compare_source(lambda: source_digests(users_code))
+    trainer.network.compare(
+        lambda: common | common_of(trainer),
+        "this process does not hold what the first does: {}; give all the same files, settings and seeds"
+        + independence_hint(),
+    )
+    trainer.network.compare(
+        lambda: trainer.workers.fingerprint,
+        "build gives another model in this process than in the first; fix what else it draws from or reads",
+    )

@@ -1,15 +1,91 @@
-"""Check that a checkpoint fits a ``Trainer``, and load its contents into it."""
+"""Find the checkpoint of a ``Trainer``, check that it fits, and load its contents."""
 
 import warnings
+from functools import partial
 from itertools import product
+from pathlib import Path
 from typing import Any
 
 from torch import Tensor
 
+from aldsgd.engines import ENGINES
+from aldsgd.method.defaults import set_run_seed
 from aldsgd.support.errors import ConfigError, brief
-from aldsgd.training.resuming.checkpoint import Snapshot, layout
+from aldsgd.training.resuming.checkpoint import Checkpoints, Snapshot, layout
+from aldsgd.training.resuming.former_defaults import accept_unused_settings, adopt_former_defaults, data_for_checkpoint
 from aldsgd.training.resuming.mid_epoch import MidEpoch
-from aldsgd.training.resuming.migrations import came_later, completed, recount
+from aldsgd.training.resuming.migrations import came_later, compared_then, completed, recount
+from aldsgd.training.resuming.saving import describe_position
+from aldsgd.training.unused_settings import check_new_run
+
+
+def start_or_resume(trainer: Any, checkpoints: Checkpoints | None) -> list[dict]:
+    """Restore the newest checkpoint, if there is one, note where the run begins, and return the log rows so far."""
+    trainer.begun, rows = (0, []) if checkpoints is None else trainer.resume(checkpoints)
+    if checkpoints is not None and trainer.workers.forgotten:
+        warnings.warn(f"this run cannot be resumed: {_describe_forgotten(trainer)}", stacklevel=3)
+    position = 0 if trainer.unfinished is None else min(trainer.unfinished.position, trainer.steps)
+    trainer.begun_steps, trainer.resumed = trainer.begun * trainer.steps + position, ""
+    if trainer.begun_steps:
+        trainer.resumed = describe_position(trainer.settings.epochs, trainer.begun, trainer.unfinished)
+    else:
+        check_new_run(trainer)
+    return rows
+
+
+def resume(trainer: Any, checkpoints: Checkpoints) -> tuple[int, list[dict]]:
+    """Do what ``Trainer.resume`` says."""
+    if follow_checkpoint(trainer, checkpoints.folder):
+        checkpoints.identity = ""
+    snapshot = newest_snapshot(trainer, checkpoints) if trainer.network.rank == 0 else None
+    progress = snapshot.state if snapshot else {}
+    epoch = trainer.network.agree(progress.get("epoch", 0))
+    mid_epoch = trainer.network.everyone(progress.get("mid_epoch"))[0]
+    trainer.unfinished = None if mid_epoch is None else MidEpoch(**mid_epoch)
+    if epoch == 0 and mid_epoch is None:
+        return 0, []
+    if trainer.workers.forgotten:
+        raise ConfigError(f"cannot resume from {checkpoints.folder}: {_describe_forgotten(trainer)}, and start anew")
+    if snapshot:
+        restore_counters(trainer, progress)
+        # Up to version 0.6, checkpoints name no engine. Those runs had the one that every run begins with.
+        engine = progress.get("cpu_engine", trainer.workers.engine)
+        trainer.checkpoint_engine = engine if isinstance(engine, str) and engine in ENGINES else None
+    optimizers = restore_tensors(trainer, snapshot)
+    step = epoch * trainer.steps + (0 if mid_epoch is None else mid_epoch["position"])
+    trainer.stepper.restore_rules(progress | {"step": step}, optimizers)
+    return epoch, progress.get("rows", [])
+
+
+def _describe_forgotten(trainer: Any) -> str:
+    return (
+        f"checkpoints do not hold {', '.join(trainer.workers.forgotten)}, which the model or the loss changes by "
+        "itself; register it as a buffer of the model"
+    )
+
+
+def follow_checkpoint(trainer: Any, folder: str | Path | None) -> bool:
+    """Adopt the defaults and the sample order of a checkpoint, and return whether that changed the run."""
+    set_run_seed(trainer.algorithm, trainer.settings.seed)
+    if has_changed := adopt_former_defaults(trainer, folder):
+        trainer.prepare_steps()
+    if (data := data_for_checkpoint(trainer, trainer.given_data, folder)) is None:
+        return has_changed
+    if trainer.network.rank == 0:
+        warnings.warn(
+            f"the checkpoint in {folder} was trained on {data.name} in the order of the files, so this run resumes "
+            "in that order",
+            stacklevel=4,
+        )
+    trainer.load_samples(data)
+    trainer.prepare_steps()
+    return True
+
+
+def newest_snapshot(trainer: Any, checkpoints: Checkpoints) -> Snapshot | None:
+    """Return the newest complete checkpoint of this run, of any format."""
+    accept_unused_settings(checkpoints.of(trainer.identity), trainer.settings)
+    return checkpoints.newest(partial(check_snapshot, trainer), partial(compared_then, trainer=trainer))
 
 
 def check_snapshot(trainer: Any, snapshot: Snapshot) -> None:

@@ -28,16 +28,16 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches, normalise, split
 from aldsgd.data.tasks import task_of
-from aldsgd.engines.choice import count_operations
+from aldsgd.engines.layers import find_obstacle
 from aldsgd.engines.loop import WARM_UP
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import Stepper
-from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.models import TOKEN_MODELS
 from aldsgd.workers.precision import prepare_device
@@ -188,7 +188,7 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
             sample = torch.empty(2, LENGTH, dtype=torch.int64) if data is tokens else torch.empty(2, *SHAPE)
             seconds_per_image = count_operations(model, sample) / OPERATIONS_PER_SECOND
         engine, captured = PATHS[path]
-        if engine and obstacle_to(engine, model) or captured and device != "cuda":
+        if engine and find_obstacle(engine, model) or captured and device != "cuda":
             continue
         if (expected := n * b * seconds_per_image) > 1:
             measured = {"note": "skipped, because a step would take seconds"}

@@ -10,7 +10,7 @@ from torch import nn
 from torch.nn.functional import cross_entropy
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.engines.choice import fastest_engine, switch_engine
+from aldsgd.engines.choice import choose
 from aldsgd.graphs import line
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.processes import ProcessNetwork
@@ -18,6 +18,7 @@ from aldsgd.network.world import World
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
+from aldsgd.workers.engines import situation_of
 from aldsgd.workers.virtual_workers import initial_model
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
@@ -35,8 +36,7 @@ def ours(model: str, algorithm: Algorithm, world: World) -> Steps:
     images, labels = (part[list(network.workers)] for part in batches(algorithm.n))
     settings = Settings(lr=LR, weight_decay=DECAY)
     steps = Steps(partial(model_of, model), algorithm, images, labels, settings, network, start="same")
-    choice = fastest_engine(steps.workers, images[0], math.inf, threads=1)
-    switch_engine(steps.workers, network, choice, (images, labels))
+    steps.workers.use_engine(*choose(situation_of(steps.workers, images[0], seconds=math.inf)))
     return steps
 
 

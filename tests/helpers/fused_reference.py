@@ -1,4 +1,4 @@
-"""Compare the forward and backward pass of a stretch with torch, usually in float64.
+"""Compare the forward and backward pass of a stretch of the fused engine with torch, usually in float64.
 
 Rounding can move the input of a ReLU across zero, which changes the gradients of a deep network by a few percent in any
 float32 implementation. A tolerance that allows for this would hide real errors. So the reference lets through exactly
@@ -15,6 +15,7 @@ from typing import Any
 import torch
 from torch import Tensor, fx, nn
 
+from aldsgd.engines.fused.runner import FusedModel, FusedRunner, InTorch
 from aldsgd.engines.fused.structure import LARGE_WEIGHTS, Stretch
 from aldsgd.engines.fused.trunk import TrainingTrunk, pack_parameters
 from aldsgd.support.streams import FIXED_SEED, torch_seed
@@ -31,23 +32,6 @@ def _norm(tensor: Tensor) -> float:
 
 def _converted(dtype: torch.dtype, tensor: Tensor) -> Tensor:
     return tensor.detach().to(dtype) if tensor.is_floating_point() else tensor
-
-
-class InTorch(fx.Interpreter):
-    """Runs the nodes of a stretch with torch, on the layers of ``model``."""
-
-    def __init__(self, model: nn.Module, stretch: Stretch):
-        super().__init__(model, graph=stretch.input.graph)
-        self.stretch = stretch
-
-    def compute(self, x: Tensor) -> Tensor:
-        """Return the output of the stretch."""
-        self.env = {self.stretch.input: x}
-        for node in self.stretch.nodes:
-            self.env[node] = self.run_node(node)
-            for finished in self.user_to_last_uses.get(node, ()):
-                del self.env[finished]
-        return torch.as_tensor(self.env.pop(node))
 
 
 class Reference(InTorch):
@@ -124,3 +108,18 @@ def measure_errors(model: nn.Module, stretch: Stretch, trunk: TrainingTrunk, x: 
             actual, expected = layers[name].get_buffer(key), reference.layers[name].get_buffer(key)
             errors[f"{name}.{key}"] = relative_error(actual, expected, floor=1e-3)
     return errors
+
+
+class MeasuredModel(FusedModel):
+    """Keeps in ``errors`` the relative errors of every stretch that it trains."""
+
+    def __init__(self, model, lanes):
+        super().__init__(FusedRunner(lanes=lanes), model)
+        self.errors, trunk_for = {}, self.runner.training_trunk
+
+        def measured_trunk(stretch, layers, x):
+            trunk = trunk_for(stretch, layers, x)
+            self.errors |= measure_errors(model, stretch, trunk, x)
+            return trunk
+
+        self.runner.training_trunk = measured_trunk
