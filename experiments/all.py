@@ -9,8 +9,8 @@ examples:
   python -m experiments.all --preset cpu --data DIR --results my_results
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
 
-On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours. Preset
-paper would take years on a GPU, so choose experiments with --only. Afterwards, paper_tables.py prints the tables and
+On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours. At preset paper, choose
+experiments with --paper or --only, and look at --list first. Afterwards, paper_tables.py prints the tables and
 figures.all draws the figures.
 """
 
@@ -28,11 +28,19 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
 from experiments.cli.heading import print_edits, print_heading
-from experiments.cli.run_lists import RunList, distinct, lacking_runs, plan_command, reuses_recorded_runs
+from experiments.cli.run_lists import (
+    RunList,
+    add_list_options,
+    distinct,
+    lacking_runs,
+    plan_command,
+    reuses_recorded_runs,
+)
 from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
-from experiments.running.forecast import Forecast, missing_runs
+from experiments.running.cost import by_seed, format_costs
+from experiments.running.forecast import missing_runs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.versions.present import present
@@ -110,8 +118,9 @@ def main(session: Session) -> None:
         "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
     )
     arguments.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="train only these, such as sparsity")
-    arguments.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
+    add_list_options(arguments)
     options = arguments.parse_args()
+    options.list |= options.measure
     if launched() > 1:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
@@ -138,7 +147,7 @@ def main(session: Session) -> None:
     missing = missing_runs(RunStore(how.results), runs)
     print(*notes, f"Results in {' and '.join(folders)}:", *summary(totals, run_lists, missing), sep="\n")
     if options.list or not missing:
-        Forecast(missing, how).announce()
+        print(format_costs(by_seed([config for _, _, config in missing]), how, measure=options.measure))
     if options.list or not runs:
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.

@@ -1,24 +1,20 @@
-"""Train the missing runs of all of the paper's scripts, the most informative first.
+"""Train the missing runs of the paper's six scripts, the most informative first.
 
-    python -m experiments.paper_grid --list                                   the runs, and which are recorded
-    python -m experiments.paper_grid --gpus all --data DIR                    the paper's setting, on all GPUs
-    python -m experiments.paper_grid --preset mid --data DIR                  the small ResNet, on a CPU
-    python -m experiments.paper_grid --gpus all --data DIR --stages 10 --time-limit 500
+    python -m experiments.paper_grid --list                    the runs, and the hours that the missing ones take
+    python -m experiments.paper_grid --measure                 the same for your own GPU
+    python -m experiments.paper_grid --gpus all --data DIR     everything, on all idle GPUs
+    python -m experiments.paper_grid --dataset cifar10 --seeds 0 --data DIR    every CIFAR-10 table once
+    python -m experiments.paper_grid --preset mid --data DIR   the small ResNet, on a CPU
 
-The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the
-tables of main_result, final_accuracy, convergence, sparsity, communication and ablation. A run that
-several tables share is trained once. At preset paper, stages 1 to 9 follow with a few additional
-configurations.
+The same command resumes after an interruption. The runs are those of main_result, final_accuracy,
+convergence, communication, sparsity and ablation. A run that several of them share is trained once.
 
-A run of the narrow ResNet-50 takes minutes on a GPU, and one of the WRN hours (docs/running.md).
---precision tf32 or bf16 produces separate runs, which a script shows if it is given the same
---precision. With three or more seeds, --compare tests whether their accuracies differ from float32's.
-
-Training needs torch and NumPy, and torchvision or Pillow to read the images. MATCHA also needs cvxpy,
-unless you have computed its weights with --prepare and copied the cache folder to the training machine.
+Another --precision produces separate runs, which a script shows if it is given the same --precision.
+With three or more seeds, --compare tests whether their accuracies differ from float32's.
 """
 
 import sys
+from argparse import Namespace
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
@@ -28,11 +24,12 @@ from aldsgd.support.choices import PRECISIONS
 from aldsgd.support.errors import ConfigError
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.listing import format_plan
-from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, STAGES, Line, grid, prepare_weights
-from experiments.cli.run_lists import RunList, lacking_runs, reuses_recorded_runs
+from experiments.cli.paper_plan import PRESETS, TITLES, Line, Stage, grid
+from experiments.cli.run_lists import RunList, add_list_options, distinct, lacking_runs, reuses_recorded_runs
 from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
+from experiments.running.cost import format_costs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
@@ -46,32 +43,31 @@ MIN_PAIRS = 3
 
 def make_parser() -> Parser:
     arguments = parser(__doc__, None, preset="paper", jobs=True, presets=PRESETS)
-    arguments.add_argument("--stages", type=int, nargs="+", metavar="STAGE", help="only these stages; see --list")
+    arguments.add_argument("--dataset", nargs="+", choices=("cifar10", "cifar100"), help="only runs on these datasets")
     arguments.add_argument(
-        "--precision",
-        choices=PRECISIONS,
-        default="float32",
-        help="floating-point precision of all runs (default: float32, the reference)",
+        "--stages", type=int, nargs="+", choices=[*map(int, Stage)], metavar="STAGE", help="only these; see --list"
     )
-    arguments.add_argument("--list", action="store_true", help="list the runs and their status; train nothing")
     arguments.add_argument(
-        "--prepare",
-        action="store_true",
-        help="solve MATCHA's weights (needs cvxpy) and, with --download, fetch the data; train nothing",
+        "--precision", choices=PRECISIONS, help="floating-point precision of all runs (default: that of the scripts)"
     )
+    add_list_options(arguments)
     arguments.add_argument(
         "--compare", choices=("tf32", "bf16"), help="compare stored runs with float32; train nothing"
     )
     return arguments
 
 
-def prepare(lines: list[Line], how: Execution) -> None:
-    if how.download:
-        from experiments.running.samples import samples_of
-
-        for config in {config.dataset: config for _, _, config in lines}.values():
-            print(samples_of(config, how))
-    print(prepare_weights(lines))
+def chosen_lines(options: Namespace) -> list[Line]:
+    """Return the runs that the options select. Raises ConfigError if there are none."""
+    precision = options.compare or options.precision
+    lines = [
+        (stage, label, config)
+        for stage, label, config in grid(options.preset, seeds=options.seeds, precision=precision, link=options.link)
+        if stage in (options.stages or [stage]) and config.dataset in (options.dataset or [config.dataset])
+    ]
+    if not lines:
+        raise ConfigError(f"preset {options.preset} has no run with this --dataset, --stages and --seeds; see --list")
+    return lines
 
 
 def of_present_code(lines: list[Line], folder: str) -> list[Line]:
@@ -83,14 +79,14 @@ def grid_runs(lines: list[Line], folder: str) -> list[Planned]:
     return as_stored([(label, config.seed, config) for _, label, config in lines], folder)
 
 
-def listing(lines: list[Line], preset: str, folders: list[str]) -> str:
-    """Return the runs of each stage, and whether one of the folders has them."""
+def listing(lines: list[Line], preset: str, folders: list[str], how: Execution, *, measure: bool = False) -> str:
+    """Return the runs of each stage, whether one of the folders has them, and what the others cost."""
     sections: dict[str, list[Planned]] = {}
     for stage, label, config in lines:
-        title = f" ({SCRIPT_STAGES[stage]})" if stage in SCRIPT_STAGES else ""
-        sections.setdefault(f"Stage {stage}{title}", []).append((label, config.seed, config))
-    missing = lacking_runs([run for runs in sections.values() for run in runs], folders)
-    return format_plan(f"Preset {preset}", sections, [], {config.key for _, _, config in missing})
+        sections.setdefault(f"Stage {stage} ({TITLES[stage]})", []).append((label, config.seed, config))
+    missing = {config.key for *_, config in lacking_runs([run for runs in sections.values() for run in runs], folders)}
+    stages = {name: [config for *_, config in runs if config.key in missing] for name, runs in sections.items()}
+    return format_plan(f"Preset {preset}", sections, [], missing, format_costs(stages, how, measure=measure))
 
 
 def comparison(lines: list[Line], precision: str, folder: str) -> str:
@@ -114,18 +110,10 @@ def comparison(lines: list[Line], precision: str, folder: str) -> str:
 @loading_once()
 def main(session: Session) -> None:
     options = make_parser().parse_args()
+    options.list |= options.measure
     how = execution(options)
-    if not {*(options.stages or ())} <= {*SCRIPT_STAGES, *(stage.number for stage in STAGES)}:
-        raise ConfigError(f"--stages are numbers from 1 to {max(SCRIPT_STAGES)}")
-    lines = grid(options.preset, options.compare or options.precision, options.stages, options.link)
-    if options.seeds is not None:
-        lines = [line for line in lines if line[2].seed in options.seeds]
-    if not lines:
-        raise ConfigError("no run of the grid has these stages and seeds; see --list")
     folder = str(how.results)
-    lines = of_present_code(lines, folder)
-    if options.prepare:
-        return prepare(lines, how)
+    lines = of_present_code(chosen_lines(options), folder)
     if options.compare:  # runs from another machine would differ in more than their precision
         return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
@@ -135,10 +123,12 @@ def main(session: Session) -> None:
     if not options.list:
         runs = lacking_runs(grid_runs(lines, folder), recorded)
         # The table `paper_grid` is made from this list, and ``pack`` finds the runs by it.
-        whole = grid_runs(of_present_code(grid(options.preset, link=options.link), folder), folder)
+        usual = grid(options.preset, link=options.link)
+        further = grid(options.preset, seeds=options.seeds, link=options.link) if options.seeds else []
+        whole = distinct(grid_runs(of_present_code([*usual, *further], folder), folder))
         lists = [RunList("paper_grid", options.preset, whole, only_complete=True)]
         train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
-    print(listing(lines, options.preset, [folder, *recorded]))
+    print(listing(lines, options.preset, [folder, *recorded], how, measure=options.measure))
 
 
 if __name__ == "__main__":

@@ -21,6 +21,7 @@ from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.wording import SETTING
 from experiments.running.configuration import RunConfig
+from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
@@ -77,7 +78,9 @@ def _compare_settings(request: Request, points: Sequence[Results], seeds: Sequen
     if swept or not (sweep.series or request.changes.asks_question) or not _lacks_default_runs(sweep):
         return sweep, ""
     command = request.training_command(as_flags(default))
-    return sweep, f"To compare with the default setting, train it and repeat this command: {command}"
+    missing = [row.config.but(seed=seed) for row in sweep.default.results.rows for seed in row.missing_seeds]
+    advice = f"To compare with the default setting, train it and repeat this command: {command}"
+    return sweep, f"{advice}\n{describe_cost(missing, request.execution)}".strip()
 
 
 def _lacks_default_runs(sweep: Sweep) -> bool:

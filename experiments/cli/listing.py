@@ -1,4 +1,4 @@
-"""``--list``: the runs of a command, and whether they are recorded."""
+"""``--list``: the runs of a command, whether they are recorded, and what the missing ones cost."""
 
 import shlex
 from collections.abc import Mapping, Sequence
@@ -8,6 +8,7 @@ from experiments.cli.request import Request
 from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
+from experiments.running.cost import by_seed, format_costs
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 
@@ -24,8 +25,12 @@ def print_plan(request: Request) -> None:
             sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
     extended = [run for run_list in others for run in run_list.runs]
-    missing = {config.key for each in request.run_lists for *_, config in request.missing_runs(each)}
-    print(format_plan(title, sections, extended, missing))
+    missing = {config.key: config for each in request.run_lists for *_, config in request.missing_runs(each)}
+    of_table = {config.key for *_, config in first.runs}
+    stages = by_seed([config for key, config in missing.items() if key in of_table])
+    stages["extended study"] = [config for key, config in missing.items() if key not in of_table]
+    costs = format_costs(stages, request.execution, measure=request.options.measure)
+    print(format_plan(title, sections, extended, set(missing), costs))
 
 
 def sections_of(results: Results) -> dict[str, list[Planned]]:
@@ -39,9 +44,9 @@ def sections_of(results: Results) -> dict[str, list[Planned]]:
 
 
 def format_plan(
-    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], missing: set[str]
+    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], missing: set[str], costs: str
 ) -> str:
-    """Return one line per run, with its status, key, seed and label, and a last line that counts them."""
+    """Return one line per run, with its status, key, seed and label, then the costs, and a line of counts."""
     keys = {config.key for runs in sections.values() for _, _, config in runs}
     if extended := [run for run in extended if run[2].key not in keys]:
         sections = {**sections, "Extended study, for --details": extended}
@@ -54,4 +59,4 @@ def format_plan(
     summary = f"{title}: {amount(len(keys), 'run')}, {len(missing & keys)} missing."
     if more := {config.key for _, _, config in extended}:
         summary += f" Extended study: {len(more)} more, {len(missing & more)} missing."
-    return "\n".join([*lines, summary])
+    return "\n".join([*lines, *(["", costs, ""] if missing else []), summary])

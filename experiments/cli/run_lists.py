@@ -1,6 +1,6 @@
 """The runs that a command plans, and the stored lists of runs from which tables are made."""
 
-from argparse import Namespace
+from argparse import Namespace, _ActionsContainer
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -73,6 +73,18 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists
+
+
+def add_list_options(arguments: _ActionsContainer) -> None:
+    """Add ``--list`` and ``--measure``. The latter implies the former, which the caller must see to."""
+    arguments.add_argument(
+        "--list", action="store_true", help="list the runs, and the time that the missing ones take; train nothing"
+    )
+    arguments.add_argument(
+        "--measure",
+        action="store_true",
+        help="like --list, but first time some steps of each network on this machine's GPU or CPU; needs no CIFAR",
+    )
 
 
 def asks_for_more_than_logs(options: Namespace) -> bool:

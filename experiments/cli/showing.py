@@ -1,6 +1,7 @@
 """Print what a study's command has found: its verdicts, its tables, and the effect of what the user changed."""
 
 from argparse import Namespace
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +12,8 @@ from experiments.cli import output
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Action, Request
 from experiments.report.captions import listed
+from experiments.running.configuration import Planned
+from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
@@ -35,8 +38,15 @@ def announce(request: Request) -> None:
         files = listed(replace(request, with_edits=True).edited_files)
         print(wrapped(f"Runs of the unedited code. Your edit of {files} has none yet; to train it, run:"))
         print(f"  {request.training_command(request.changes.flags())}")
+        edited = replace(request, with_edits=True).run_lists[0].runs
+        print(wrapped(_cost_of([run for run in edited if run[2].edited_files], request)))
     elif request.action is Action.SHOW and not (options.preset or options.results or options.show):
         print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
+        print(wrapped(_cost_of(request.run_lists[0].runs, request)))
+
+
+def _cost_of(runs: Sequence[Planned], request: Request) -> str:
+    return describe_cost([config for *_, config in runs], request.execution)
 
 
 def _print_readme_setting(request: Request) -> None:
@@ -96,6 +106,7 @@ def _list_long_runs(request: Request) -> None:
 def _print_missing_runs(request: Request, study: Study) -> None:
     if missing := request.missing_runs(request.run_list_of(study)):
         summary = f"Not recorded yet at preset {request.preset}: {amount(len(missing), 'run')}."
+        summary = f"{summary} {_cost_of(missing, request)}".strip()
         print("", wrapped(f"{summary} To train (or to list, with --list), run:"), sep="\n")
         print(f"  {request.training_command(request.changes.flags())}")
 

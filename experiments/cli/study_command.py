@@ -8,6 +8,7 @@ from functools import partial
 
 from experiments.cli.changes import add_method_options, add_override_options
 from experiments.cli.request import Action, Request, read_request
+from experiments.cli.run_lists import add_list_options
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
@@ -33,9 +34,7 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
 
     output = arguments.add_argument_group("output")
     output.add_argument("--show", action="store_true", help="show the recorded results; train nothing")
-    output.add_argument(
-        "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
-    )
+    add_list_options(output)
     default = "write neither" if is_listed else f"that of --results, else {OWN_FIGURES}"
     output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
     if extended:
@@ -63,6 +62,7 @@ def run_study(study: Study, description: str, session: Session, **defaults: obje
     arguments = make_parser(study, description, sys.argv[1:])
     arguments.set_defaults(**defaults)
     options = arguments.parse_args()
+    options.list |= options.measure
     with figure_style(options) as options.figure_width:
         with reporting():
             request = read_request(study, options)

@@ -36,12 +36,17 @@ def is_compared_with_the_cpu(store: RunStore, entries: Sequence[Planned], missin
     return any(partner and not partner.gpu for partner in (partners.of(config) for *_, config in missing))
 
 
-def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:
-    """Return the execution on an idle GPU if the rule above applies, and otherwise as it is."""
+def prefers_gpu(jobs: Sequence[Job], execution: Execution) -> bool:
+    """Return whether the rule above applies to a command, if its machine has an idle GPU."""
     is_open = execution.may_choose_gpu and not on_gpu(execution)
     if not is_open or execution.jobs > 1 or execution.engine not in GPU_CHOICES or not all(map(_can_use_gpu, jobs)):
-        return execution
-    if all(job.plain_seconds <= PATIENCE_SECONDS for job in jobs) or not (idle := idle_gpus()):
+        return False
+    return any(job.plain_seconds > PATIENCE_SECONDS for job in jobs)
+
+
+def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:
+    """Return the execution on an idle GPU if the rule above applies, and otherwise as it is."""
+    if not prefers_gpu(jobs, execution) or not (idle := idle_gpus()):
         return execution
     chosen = replace(execution, device=f"cuda:{idle[0]}")
     whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late

@@ -23,7 +23,7 @@ from experiments.running.default_device import (
     is_compared_with_the_cpu,
     with_faster_device,
 )
-from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
+from experiments.running.estimate import DAY, REFERENCE_GPU, kind_of, on_gpu, roughly, run_seconds, total_seconds
 from experiments.running.gpus import idle_gpus_note
 from experiments.running.options import Execution, launched
 from experiments.running.placement import Job, Placement, place
@@ -73,11 +73,6 @@ class Stopwatch:
 def missing_runs(store: RunStore, entries: Iterable[Planned]) -> list[Planned]:
     """Return the entries whose runs are not complete in the store."""
     return [entry for entry in entries if store.load(entry[2].record()) is None]
-
-
-def kind_of(config: RunConfig) -> tuple:
-    """Return what runs must share for the measured speed of one to apply to the others."""
-    return config.model, config.dataset, config.workers, config.batch
 
 
 class Forecast:
@@ -164,7 +159,7 @@ class Forecast:
             return
         line = f"{amount(len(self._left), 'run')} to train on {self._hardware()}"
         if any(map(estimate.is_predictable, self.configs.values())):
-            basis = "a guess until some steps have been timed" if on_gpu(self.execution) else "a rough estimate"
+            basis = f"at the speed of an {REFERENCE_GPU}" if on_gpu(self.execution) else "a rough estimate"
             self.say(f"{line}: about {roughly(self.seconds())} in total ({basis})")
             self._advise()
         else:

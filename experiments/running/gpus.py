@@ -56,9 +56,14 @@ def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
                 f"--gpus {wanted} cannot be used: {_describe_limit()} {amount(len(names), 'GPU')}; use --gpus all"
             )
         names = names[:wanted]
-    for index, name in enumerate(names):
-        check_gpu_build(f"cuda:{index if VISIBLE in os.environ else name}")
+    for name in names:
+        check_gpu_build(device_of_gpu(name))
     return tuple(names)
+
+
+def device_of_gpu(name: str) -> str:
+    """Return torch's name of a GPU that ``--gpus`` has chosen."""
+    return f"cuda:{allowed_gpus(4096).index(name) if VISIBLE in os.environ else name}"
 
 
 def _check_separable(wanted: int | str) -> None:

@@ -25,15 +25,13 @@ from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
 from experiments.running.arithmetic import Partners
 from experiments.running.configuration import RunConfig
-from experiments.running.estimate import Workload
+from experiments.running.estimate import PARAMETER_COPIES, Workload
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.running.samples import dataset, samples_key, samples_of
 
 #: The memory of Python with torch loaded.
 TORCH_BYTES = 0.8e9
-#: A worker keeps about so many copies of its parameters: gradient, optimizer state, method state and messages.
-PARAMETER_COPIES = 8
 
 
 def inspect_runs(

@@ -5,10 +5,6 @@ What:     the tests that need a GPU, a benchmark of the paper's setting, and the
           whatever this one leaves unfinished.
 Command:  python -m experiments.tools.half_hour --data DIR --download   on the GPU; repeat while the exit code is 3
           python -m experiments.tools.half_hour --pretend               a small dry run on the simulated GPU
-          python -m experiments.tools.half_hour --prepare --data DIR    pack the data for a machine without a network
-Offline:  --prepare splits the data into the small folders loads/1, loads/2, ... Upload the checkout with one folder
-          at a time, and run this command without --data after each. Other commands then take
-          --data loads/unpacked/data and ALDSGD_CACHE=loads/unpacked/cache.
 Exit:     0 when done, 3 when the time is up, 1 when a step failed (see its .failed.log).
 Hardware: one GPU. Its tests and its benchmark have run on an H200, but the whole command only on a simulated GPU.
 """
@@ -24,8 +20,6 @@ from pathlib import Path
 
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
-from experiments.cli.offline_machines import LOADS, prepare, unpack
-from experiments.cli.paper_plan import cifar10_stages
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 
@@ -43,28 +37,25 @@ LEAST = 30
 DONE, FAILED, UNFINISHED = 0, 1, 3
 
 
-def steps(folder: Path, data: Path | None, pretend: bool) -> dict[str, list[str]]:
+def steps(folder: Path, data: str | None, pretend: bool) -> dict[str, list[str]]:
     """Name -> module and its arguments, in order; ``paper_grid`` comes last and gets the rest of the time."""
     chosen = ["-k", "gpu and dpsgd"] if pretend else ["-k", "gpu", "--every-variant"]
     chosen += ["-n", "4"] if find_spec("xdist") and not pretend else []
     grid = ["experiments.paper_grid", "--device", "cuda", "--results", str(folder), "--quiet"]
-    there = cifar10_stages()  # CIFAR-10, which is all that travels
-    grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--stages", *map(str, there)]
+    grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--dataset", "cifar10"]
     return {
         "checks": ["pytest", "-q", *TESTS, *chosen],
         "bench": [*(SMALL if pretend else CASE + PATHS), "--results", str(folder)],
-        "grid": grid + (["--data", str(data)] if data else []),
+        "grid": grid + (["--data", data] if data else []),
     }
 
 
-def finished(words: list[str], log: Path, seconds: float, surroundings: dict[str, str]) -> int | None:
+def finished(words: list[str], log: Path, seconds: float) -> int | None:
     """Exit code of a module that has so long to run, None where that was not enough; what it prints goes to ``log``."""
     part = log.with_name(log.name + ".part")
     with part.open("w") as file:
         try:
-            code = subprocess.run(
-                [sys.executable, "-m", *words], stdout=file, stderr=file, timeout=seconds, env=surroundings
-            ).returncode
+            code = subprocess.run([sys.executable, "-m", *words], stdout=file, stderr=file, timeout=seconds).returncode
         except subprocess.TimeoutExpired:
             return None
     os.replace(part, log)
@@ -90,36 +81,19 @@ def main(session: Session) -> None:
     p.add_argument("--minutes", type=float, default=9.0, help="time limit of this call (default: 9)")
     p.add_argument("--results", default="my_results/half_hour", metavar="DIR",
                    help="folder for runs and logs (default: my_results/half_hour)")  # fmt: skip
-    p.add_argument("--data", help="folder of the data sets (default: those in loads/, else $ALDSGD_DATA or data)")
+    p.add_argument("--data", help="folder of the data sets (default: $ALDSGD_DATA, else ./data)")
     p.add_argument("--download", action="store_true", help="download CIFAR-10 if it is not in that folder")
     p.add_argument("--out", default="half_hour.zip", help="archive of all results (default: half_hour.zip)")
     p.add_argument("--pretend", action="store_true", help="do a small dry run on the simulated GPU of the tests")
-    p.add_argument("--prepare", action="store_true", help="only pack the data into loads/, for an offline machine")
-    p.add_argument("--packages", nargs="+", default=[], help="with --prepare: packages to add as wheels")
-    p.add_argument("--python", default="3.14", help="with --packages: that machine's Python version (default: 3.14)")
     options = p.parse_args()
-    if options.prepare:
-        root = Path(options.data or os.environ.get("ALDSGD_DATA") or "data").expanduser()
-        if options.download:
-            from aldsgd.data.datasets import load
-
-            load("cifar10", root, download=True)
-        return print(prepare(root, options.packages, options.python))
     if not 0 < options.minutes < 1e4:
         raise ConfigError(f"--minutes {options.minutes:g} must be a number above zero")
     import torch
 
     if not (options.pretend or torch.cuda.is_available()):
         raise ConfigError("torch finds no CUDA device; --pretend tries everything without one")
-    folder, out, arrived = Path(options.results), Path(options.out), unpack(LOADS)
+    folder, out = Path(options.results), Path(options.out)
     folder.mkdir(parents=True, exist_ok=True)
-    surroundings = dict(os.environ)
-    if (LOADS / "packages").is_dir():
-        surroundings["PYTHONPATH"] = os.pathsep.join([str(LOADS / "packages"), os.environ.get("PYTHONPATH", "")])
-    if arrived:
-        surroundings["ALDSGD_CACHE"] = str(arrived / "cache")
-    waiting = LOADS.is_dir() and not (arrived or options.data or options.download or options.pretend)
-    data = Path(options.data) if options.data else arrived and arrived / "data"
 
     def run_step(name: str, words: list[str]) -> int:
         """Run a step unless it is done, and return the exit code that it means for this command."""
@@ -127,14 +101,14 @@ def main(session: Session) -> None:
         if name != "grid" and log.exists() and (name != "checks" or shows_success(log)):
             print(f"{name}: done before; delete {log} to do it again")
             return DONE
-        if rest < LEAST or name == "grid" and waiting:
-            print(f"{name}: left for the next call" + " and load" * waiting)
+        if rest < LEAST:
+            print(f"{name}: left for the next call")
             return UNFINISHED
         if name == "grid":
             words = [*words, "--time-limit", f"{rest - LEAST / 2:.0f}", *["--download"] * options.download]
         if options.pretend and words[0] != "pytest":
             words = ["tests.helpers.pretended_gpu", *words]
-        code = finished(words, log, rest, surroundings)
+        code = finished(words, log, rest)
         if code is None:
             print(f"{name}: out of time", flush=True)
             return UNFINISHED
@@ -148,7 +122,7 @@ def main(session: Session) -> None:
         return code
 
     codes: dict[str, int] = {}
-    for name, words in steps(folder, data, options.pretend).items():
+    for name, words in steps(folder, options.data, options.pretend).items():
         if codes.get("checks", DONE) != DONE:
             print(f"{name}: not started, because the checks have not passed")
             continue

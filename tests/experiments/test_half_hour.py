@@ -1,54 +1,16 @@
-"""The first half hour on a GPU: what travels arrives whole, and each call goes on where the one before stopped."""
+"""The first half hour on a GPU: each call goes on where the one before stopped."""
 
-import os
 import zipfile
 
 import pytest
 import torch
 
-from aldsgd.support.errors import ConfigError
-from experiments.cli import offline_machines as travel
 from experiments.tools import half_hour
 from tests.helpers.calling import call
 
 
-def test_what_travels_in_loads_is_the_same_once_all_have_arrived(tmp_path):
-    files = {}
-    for k in range(5):
-        path = tmp_path / f"{k}.webp"
-        path.write_bytes(os.urandom(1000))
-        files[f"data/cifar10/{k}.webp"] = path
-    here, there = tmp_path / "here", tmp_path / "there"
-    count = travel.pack(files, here, most=900)
-    assert count > 5 and travel.unpack(there) is None
-    for number in range(1, count + 1):
-        assert travel.unpack(there) is None
-        there.mkdir(exist_ok=True)
-        (here / str(number)).rename(there / str(number))
-    for _ in range(2):
-        arrived = travel.unpack(there)
-        assert {name: (arrived / name).read_bytes() for name in files} == {n: p.read_bytes() for n, p in files.items()}
-
-    (there / "2" / f"2-of-{count}").write_bytes(b"half")
-    os.utime(arrived, (0, 0))  # an older preparation's
-    with pytest.raises(ConfigError, match="not arrive as it was sent"):
-        travel.unpack(there)
-    (there / "1" / "1-of-2").touch()
-    with pytest.raises(ConfigError, match="pieces of several preparations"):
-        travel.unpack(there)
-
-
-def test_files_of_a_data_set_in_either_layout(tmp_path):
-    assert call(half_hour, "--prepare", "--data", tmp_path).refused
-    for folder in ("cifar10/train/cat", "cifar-10-batches-py"):
-        (tmp_path / folder).mkdir(parents=True)
-        (tmp_path / folder / "file").touch()
-        assert list(travel.files_of("cifar10", tmp_path)) == [f"data/{folder}/file"]
-
-
 @pytest.mark.long
 def test_a_call_goes_on_with_what_the_one_before_left(tmp_path, monkeypatch):
-    monkeypatch.setattr(half_hour, "LOADS", tmp_path / "loads")
     monkeypatch.setattr(half_hour, "steps", lambda *_: {"checks": ["this"], "grid": ["this"]})
     run = half_hour.finished  # without the simulated GPU, for which every step would import torch
     monkeypatch.setattr(half_hour, "finished", lambda words, *rest: run(words[1:], *rest))
@@ -68,12 +30,11 @@ def test_a_call_goes_on_with_what_the_one_before_left(tmp_path, monkeypatch):
 @pytest.fixture
 def run_with_codes(tmp_path, monkeypatch):
     """Call half_hour with steps that end with the given exit codes; return how it ended and the commands it ran."""
-    monkeypatch.setattr(half_hour, "LOADS", tmp_path / "loads")
 
     def run(*words, **codes):
         commands = {}
 
-        def finished(command, log, seconds, surroundings):
+        def finished(command, log, seconds):
             commands[log.stem] = command
             if codes.get(log.stem, 0) is not None:
                 log.write_text("done")

@@ -14,12 +14,9 @@ import torch
 
 from aldsgd.records.listings import read_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
-from experiments.cli import paper_plan
-from experiments.running.command import Session
 from experiments.study.catalogue import load_study
 from experiments.study.lookup import find_runs
 from tests.helpers import warm
@@ -37,7 +34,7 @@ MODULES = {"scikit-learn": "sklearn", "beautifulsoup4": "bs4", "markdown-it-py":
 MISSING = tuple(MODULES.get(name, name) for name in ASKED if name not in ("torch", "numpy", "filelock", "pillow"))
 
 
-def script(*arguments: str, missing=(), cache=None, folder=ROOT) -> subprocess.CompletedProcess:
+def script(*arguments: str, missing=(), folder=ROOT) -> subprocess.CompletedProcess:
     """Run a module as a script where the packages of ``missing`` cannot be imported."""
     block = (
         "import runpy, sys\n"
@@ -46,7 +43,6 @@ def script(*arguments: str, missing=(), cache=None, folder=ROOT) -> subprocess.C
         "runpy.run_module(sys.argv[0], run_name='__main__', alter_sys=True)\n"
     )
     environment = {**os.environ, "OMP_NUM_THREADS": "1", "PYTHONPATH": str(ROOT)}
-    environment |= {"ALDSGD_CACHE": str(cache)} if cache else {}
     return subprocess.run(
         [sys.executable, "-c", block, *arguments],
         cwd=folder,
@@ -57,57 +53,63 @@ def script(*arguments: str, missing=(), cache=None, folder=ROOT) -> subprocess.C
     )
 
 
-def test_the_grid_has_each_run_of_the_six_scripts_once_and_the_preregistered_ones_first(monkeypatch):
+def keys_of(*scripts, **selection):
+    return {run.config.key for name in scripts for run in load_study(name).planned_runs("paper", **selection)}
+
+
+SIX = "main_result", "final_accuracy", "convergence", "sparsity", "communication", "ablation"
+
+
+def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_main_result():
     lines = paper_grid.grid("paper")
     keys = [config.key for _, _, config in lines]
     assert keys[:3] == ["808db88a413f", "b989406a4139", "0188a46d9320"]
-    assert len(keys) == len(set(keys)) == len({(label, config.seed) for _, label, config in lines})
-    declared = {
-        trial.config.but(seed=seed).key
-        for name in ("main_result", "final_accuracy", "convergence", "sparsity", "communication", "ablation")
-        for trial, seeds in load_study(name).plan("paper")
-        for seed in seeds
-    }
-    assert set(keys[: len(declared)]) == declared
-    on_cifar10 = paper_grid.grid("paper", stages=paper_plan.cifar10_stages())
-    assert on_cifar10 == [line for line in lines[: len(declared)] if line[2].dataset == "cifar10"]
+    assert [config.seed for _, _, config in lines[:15]] == [seed for seed in range(5) for _ in range(3)]
+    assert len(keys) == len({(label, config.seed) for _, label, config in lines}) == 290 and set(keys) == keys_of(*SIX)
+    main = keys_of("main_result")
+    further = [config.key in main for _, _, config in lines if config.seed]
+    assert further == sorted(further, reverse=True)
     for _, _, config in lines:
         assert (config.workers, config.batch, config.epochs, config.lr) == (8, 16, 200, 0.4)
-        assert config.eval_every == 5 and config.precision == "float32"
+        assert config.eval_every == 5
         if config.seed == 0 and "matcha" not in (config.method, config.core):
             assert config.algorithm(steps_per_epoch=391).n == 8
-    with pytest.raises(ConfigError, match="no preset cpu; use smoke, mid or paper"):
-        paper_grid.grid("cpu")
-    monkeypatch.setattr(sys, "argv", ["paper_grid", "--stages", "15"])
-    with pytest.raises(ConfigError, match="1 to 14"):
-        paper_grid.main(Session())
+
+
+def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
+    words = "--list --dataset cifar10 --seeds 0 7 --results".split()
+    done = script("experiments.paper_grid", *words, str(tmp_path), missing=("torch", *MISSING))
+    on_cifar100 = {config.key for *_, config in paper_grid.grid("paper", seeds=[0, 7]) if config.dataset == "cifar100"}
+    assert set(re.findall(r"missing +(\w{12})", done.stdout)) == keys_of(*SIX, seeds=[0, 7]) - on_cifar100, done.stderr
+    assert on_cifar100 and re.search(r"Stage 3 .* \d+ +[\d.]+ hours", done.stdout) and "NVIDIA H200" in done.stdout
+
+
+@pytest.mark.parametrize("words", ["--stages 10", "--dataset mnist", "--dataset cifar100 --stages 1", "--preset cpu"])
+def test_a_selection_without_runs_is_rejected(words):
+    assert call(paper_grid, "--list", *words.split()).refused
 
 
 def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained_again(tmp_path):
     """They were evaluated after every epoch, and at 38.5 % all allowed a disconnected graph."""
-    lines = [line for line in paper_grid.grid("paper", stages=[5]) if line[2].seed == 0]
+    lines = [line for line in paper_grid.grid("paper") if line[0] == 3]
     for _, _, config in lines:
-        write_run(tmp_path, config.but(eval_every=1, disconnected=True), [0.9] * 8)
-    ended = call(paper_grid, "--stages", "5", "--seeds", "0", "--results", tmp_path)
-    assert ended.code == 0 and "5 runs, 0 missing" in ended.out, ended.err
-    assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == 5
-    found = [row for row in load_study("sparsity").load(tmp_path, "paper").rows if row.runs]
-    assert {(row.config.method, row.config.graphs) for row in found} == {
-        ("dpsgd_released", 1),
-        ("matcha", 1),
-        ("aldsgd", 3),
-    }
+        write_run(tmp_path, config.but(eval_every=1, disconnected=config.graph == "paper:38.5"), [0.9] * 8)
+    ended = call(paper_grid, "--stages", "3", "--results", tmp_path)
+    assert ended.code == 0 and f"{len(lines)} runs, 0 missing" in ended.out, ended.err
+    assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
+    found = [row.config for row in load_study("sparsity").load(tmp_path, "paper").rows if row.runs]
+    assert {config.method for config in found if config.graph == "paper:38.5"} >= {"dpsgd_released", "matcha", "aldsgd"}
 
 
 def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tmp_path):
-    words = ("--preset", "mid", "--stages", "10", "14", "--data", tmp_path / "nowhere", "--results", tmp_path)
+    words = (*"--preset mid --stages 1 5 --seeds 0 --data".split(), tmp_path / "nowhere", "--results", tmp_path)
     refused = call(paper_grid, *words)
     assert refused.code == 2 and "no cifar10 data" in refused.err and not list(tmp_path.glob("experiments/*"))
-    for _, _, config in paper_grid.grid("mid", stages=[10]):
+    for _, _, config in paper_grid.grid("mid")[:3]:
         write_run(tmp_path, config, [0.7] * 8)
     ended = call(paper_grid, *words)
-    assert ended.code == 0 and "skipping 21 runs on cifar100" in ended.err, ended.err
-    assert "24 runs, 21 missing" in ended.out
+    assert ended.code == 0 and "skipping 7 runs on cifar100" in ended.err, ended.err
+    assert "10 runs, 7 missing" in ended.out
 
 
 def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
@@ -118,7 +120,7 @@ def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
 
 
 def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monkeypatch):
-    words = ("--preset", "smoke", "--stages", "8", "--quiet", "--results", tmp_path)
+    words = ("--preset", "smoke", "--stages", "1", "--quiet", "--results", tmp_path)
     stopped = call(paper_grid, *words, "--time-limit", "0.01")
     assert stopped.code == 3 and "run the same command again" in stopped.out
     assert not list((tmp_path / "runs").glob("*.json"))
@@ -144,9 +146,9 @@ ONE_RUN = """
 import torch
 from aldsgd.data.datasets import Data
 from aldsgd.training.trainer import Trainer
-from experiments.paper_grid import grid
+from experiments.cli.paper_plan import grid
 
-config = next(c for _, _, c in grid("paper") if c.method == "matcha" and c.graph == "paper:100" and c.graphs == 1)
+config = next(c for _, _, c in grid("paper") if c.method == "matcha" and c.graphs == 1)
 config = config.but(model="resnet_small", epochs=1)
 images, labels = torch.randint(256, (160, 3, 8, 8), dtype=torch.uint8), torch.arange(160) % 10
 data = Data.from_arrays(images, labels, images, labels)
@@ -155,7 +157,7 @@ print(len(trainer.run().rows), "rows")
 """
 
 
-def test_it_runs_without_the_packages_a_gpu_machine_lacks(tmp_path, monkeypatch):
+def test_it_runs_without_the_packages_a_gpu_machine_lacks(tmp_path):
     pytest.importorskip("cvxpy")  # to prepare it; ``half_hour`` runs this where it may be missing
     code = f"import sys\nsys.modules.update(dict.fromkeys({MISSING!r}))\n{ONE_RUN}"
     environment = {**os.environ, "OMP_NUM_THREADS": "1", "ALDSGD_CACHE": str(tmp_path)}
@@ -165,12 +167,9 @@ def test_it_runs_without_the_packages_a_gpu_machine_lacks(tmp_path, monkeypatch)
 
     refused = one_run()
     assert refused.returncode == 1 and "ConfigError: MATCHA's weights need cvxpy" in refused.stderr
-    monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path))
-    prepared = call(paper_grid, "--stages", "2", "--prepare")
-    assert prepared.code == 0 and "solved" in prepared.out
+    subprocess.run([sys.executable, "-c", ONE_RUN], cwd=ROOT, env=environment, check=True)  # which keeps the weights
     ran = one_run()
     assert ran.returncode == 0 and ran.stdout == "9 rows\n", ran.stderr
-    assert script("experiments.paper_grid", "--list", missing=MISSING, cache=tmp_path).returncode == 0
 
 
 def test_a_run_needs_torch_and_numpy_alone(tmp_path):

@@ -26,7 +26,7 @@ def test_the_six_scripts_plan_the_runs_of_the_grid_in_that_precision():
         for script in (main_result, final_accuracy, convergence, sparsity, communication, ablation)
         for *_, config in request_of(script, "--preset mid --precision tf32 --list").run_lists[0].runs
     }
-    assert planned == {config.key for *_, config in grid("mid", "tf32")}
+    assert planned == {config.key for *_, config in grid("mid", precision="tf32")}
     assert planned.isdisjoint(config.key for *_, config in grid("mid"))
 
 

@@ -1,0 +1,38 @@
+"""The table of what is recorded at full size, and what the rest costs."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from experiments.report.cells import Cell, Table
+from experiments.running.configuration import RunConfig
+from experiments.running.cost import ONE_GPU, by_dataset, cost_on, jobs_of
+from experiments.running.estimate import HOUR, rounded
+from experiments.study.catalogue import paper_studies
+from experiments.study.lookup import find_runs
+
+
+def rerun_cost_table(root: Path) -> Table:
+    """Return a row for each of the paper's scripts and datasets, and one for all of them together."""
+    parts: dict[str, Sequence[RunConfig]] = {}
+    for study in paper_studies():
+        datasets = by_dataset([run.config for run in study.planned_runs("paper")])
+        for dataset, configs in datasets.items():
+            parts[f"{study.name}, {dataset}" if len(datasets) > 1 else study.name] = configs
+    jobs = jobs_of((config for configs in parts.values() for config in configs), ONE_GPU)
+    parts["all six"] = every = [job.config for job in jobs]
+    cost = cost_on(jobs, ONE_GPU)
+    recorded = {config.key for config, run in zip(every, find_runs(every, [root]), strict=True) if run}
+    rows = []
+    for name, configs in parts.items():
+        keys = {config.key for config in configs}
+        rows.append(
+            {
+                "script": name,
+                "recorded": len(keys & recorded),
+                "missing": len(keys - recorded),
+                "hours for the missing runs": Cell(cost.seconds(keys - recorded) / HOUR, rounded),
+                "hours for all runs": Cell(cost.seconds(keys) / HOUR, rounded),
+            }
+        )
+    caption = f"The runs of preset paper, and their estimated hours on {cost.device}. The scripts share runs."
+    return Table.of(caption, rows)

@@ -1,0 +1,97 @@
+"""``--measure``: time some steps and an evaluation of each network on this machine. Nothing is stored."""
+
+import math
+import time
+import warnings
+from collections.abc import Sequence
+from dataclasses import replace
+
+import torch
+
+from aldsgd.data.catalogue import DATASETS, IMAGE_SETS
+from aldsgd.data.datasets import Data
+from aldsgd.data.shards import steps_per_epoch
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.start_run import trainer_for
+from aldsgd.workers.precision import prepare_device
+from experiments.running import estimate
+from experiments.running.configuration import RunConfig
+from experiments.running.default_device import has_unusable_gpu, with_faster_device
+from experiments.running.gpus import device_of_gpu, with_working_gpus
+from experiments.running.options import Execution
+from experiments.running.placement import Job, place
+from experiments.running.samples import samples_of
+
+#: The timed steps and the timed evaluation are each planned to take this long, within these limits.
+SECONDS = 2.0
+MIN_STEPS, MAX_STEPS = 3, 200
+MIN_TEST_SAMPLES, MAX_TEST_SAMPLES = 32, 2000
+
+
+def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, str, dict[tuple, float]]:
+    """Time one run of each kind on the device that the command would take.
+
+    Returns the execution with that device, the name of its GPU, and the measured time divided by the expected time for
+    each kind of run.
+    """
+    if not has_unusable_gpu(faster := with_faster_device(jobs, execution)):
+        execution = with_working_gpus(faster)
+    device = device_of_gpu(execution.gpu_names[0]) if execution.gpu_names else execution.device
+    gpu = torch.cuda.get_device_name(device) if estimate.on_gpu(execution) else ""
+    prepare_device(device, execution.deterministic)
+    placement, factors = place(jobs, execution), {}
+    for kind, job in {estimate.kind_of(job.config): job for job in reversed(jobs)}.items():
+        config, placed = job.config, placement.of(job.config)
+        threads = estimate.threads_of(placed)
+        alone = replace(placed, device=device, gpus=None, jobs=1, processes=1, threads=threads)
+        print(f"Timing {config.model} in {config.precision} on {gpu or 'the CPU'}:", end=" ", flush=True)
+        torch.set_num_threads(threads)
+        try:
+            seconds = _time_run(config, alone, execution.engine)
+        except torch.OutOfMemoryError:
+            raise ConfigError(f"{config.model} does not fit into the free memory of {gpu}") from None
+        factors[kind] = seconds / estimate.run_seconds(config, alone, job.workload)
+    return execution, gpu, factors
+
+
+def _time_run(config: RunConfig, execution: Execution, engine: str) -> float:
+    """Return the seconds of a whole run, extrapolated from two short epochs of which the first only warms up."""
+    per_step = config.workers * config.batch
+    expected_step = estimate.step_seconds(config, execution, estimate.tabulated_workload(config))
+    expected_forward = estimate.FORWARD * expected_step / per_step
+    steps = min(max(round(SECONDS / expected_step), MIN_STEPS), MAX_STEPS)
+    tests = min(max(round(SECONDS / expected_forward / (config.workers + 1)), MIN_TEST_SAMPLES), MAX_TEST_SAMPLES)
+    data, (all_train, all_test) = _samples(config, execution, steps * per_step, tests)
+    steps, tests = steps_per_epoch(len(data.train_inputs), config.workers, config.batch), len(data.test_inputs)
+    all_steps = config.epochs * steps_per_epoch(all_train, config.workers, config.batch)
+
+    # The short epochs add up to the length of the real run, which decides the engine.
+    short = config.but(epochs=max(3, math.ceil(all_steps / steps)), split="iid", interim_images=None)
+    short = short.but(bn_images=max(2, config.bn_images * tests // all_test))
+    with warnings.catch_warnings(action="ignore"):  # a run on random labels may diverge
+        settings = short.settings(execution.device, engine)
+        trainer = trainer_for(short.algorithm(steps), short.build(data), data, settings)
+        for epoch in range(2):
+            began = time.perf_counter()
+            losses = trainer.train_epoch(epoch)  # both calls wait for the GPU
+            trained = time.perf_counter()
+            trainer.record(epoch + 1, losses)
+            evaluated = time.perf_counter()
+    step, forward = (trained - began) / steps, (evaluated - trained) / ((config.workers + 1) * tests)
+    seconds = estimate.setup_seconds(execution) + all_steps * step
+    seconds += estimate.evaluated_samples(config, all_test) * forward
+    print(f"{1000 * step:,.1f} ms per step with the {trainer.workers.engine} engine, {estimate.roughly(seconds)} a run")
+    return seconds
+
+
+def _samples(config: RunConfig, execution: Execution, train: int, test: int) -> tuple[Data, tuple[int, int]]:
+    """Return at most so many samples, and how many the run has. Random images stand in for a public dataset."""
+    if config.dataset not in IMAGE_SETS:
+        data = samples_of(config, execution)
+        return data.subset(train, test), (len(data.train_inputs), len(data.test_inputs))
+    source, generator = DATASETS[config.dataset], torch.Generator().manual_seed(0)
+    arrays = []
+    for count in (train, test):
+        arrays.append(torch.randint(256, (count, *source.shape), dtype=torch.uint8, generator=generator))
+        arrays.append(torch.arange(count) % source.classes)
+    return Data.from_arrays(*arrays, classes=source.classes), estimate.sample_counts(config)  # type: ignore[misc]
