@@ -5,7 +5,7 @@ import inspect
 import pkgutil
 import sys
 from collections import UserDict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property, reduce
@@ -17,14 +17,15 @@ from typing import Annotated, Any, get_args
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.al_dsgd_variants import Timed
 from aldsgd.method.algorithm import Wrapper
-from aldsgd.method.catalogue import Look, Method, OnCore, Option, Options, Variant, arguments_of
+from aldsgd.method.catalogue import Look, Method, OnCore, Option, Options, Setting, Variant, arguments_of
 from aldsgd.method.schedule import KINDS
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.installation import baselines_folder
 
-from .dpsgd import Weights
+from .dpsgd import DPSGD, Weights
+from .matcha import MATCHA
 
 
 def entries_of(module: str) -> list[Method]:
@@ -133,6 +134,20 @@ def nested_methods(entry: Method, options: Mapping[str, Any], graph: str | None)
                     checked_choice(name, wrapped, _wrappable(METHODS, name))
                 entry = method(wrapped)
     return found
+
+
+def build_nested(parts: Sequence[tuple[Method, Options]], setting: Setting) -> Any:
+    """Build the methods of ``nested_methods``, each around the next one, and return the outermost."""
+    (entry, chosen), *wrapped = parts
+    core = build_nested(wrapped, setting) if wrapped else None
+    return entry.build(chosen, replace(setting, core=lambda: core))
+
+
+def entry_of_class(own: type) -> Method:
+    """Return the entry of a class of the calling program, or of one of the paper's three methods."""
+    if name := {ALDSGD: "aldsgd", DPSGD: "dpsgd", MATCHA: "matcha"}.get(own):
+        return METHODS[name]
+    return from_class(f"python:{own.__name__}", own)
 
 
 def _module_with(name: str) -> str:

@@ -14,11 +14,14 @@ from aldsgd.graphs.weights import matcha_weights
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option
 from aldsgd.method.defaults import keep_seed
+from aldsgd.method.ranges import Range
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.support.streams import rng
 
 Active = Annotated[
-    float, Option("MATCHA's communication budget c_b: mean share of the matchings that are active, in (0, 1]")
+    float,
+    Option("MATCHA's communication budget c_b: mean share of the matchings that are active, in (0, 1]"),
+    Range(0.1, 1),
 ]
 
 

@@ -22,6 +22,7 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.records.store import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
+from aldsgd.tuning.planning import FINAL_SEEDS
 from experiments.cli.graph_option import complete_graph_options
 from experiments.cli.heading import print_edits
 from experiments.cli.reruns import print_reruns
@@ -37,7 +38,6 @@ from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.record import named_code
 from experiments.running.run_options import run_parser
-from experiments.study.tuning import FINAL_SEEDS
 
 
 def main(session: Session) -> None:

@@ -18,7 +18,7 @@ from experiments.study.listed_study import ListedStudy
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 #: The layers, lowest first. A module belongs to the longest name that it begins with, and may import only from its own
-#: layer and from those above it in this list. Four single files stay in lower folders.
+#: layer and from those above it in this list. Five single files stay in lower folders.
 LAYERS = [
     ["aldsgd.support"],
     ["aldsgd.tracking", "aldsgd.support.pool"],
@@ -36,13 +36,14 @@ LAYERS = [
     ["aldsgd.own_loop"],
     ["baselines", "aldsgd.baselines"],
     ["aldsgd.theory", "aldsgd.__main__"],
+    ["aldsgd.tuning"],
     ["experiments.running"],
     ["experiments.shared"],
     ["experiments.study"],
     ["experiments.report"],
     ["experiments.studies.common"],
     ["figures"],
-    ["experiments.cli", "experiments.running.script"],
+    ["experiments.cli", "experiments.running.script", "aldsgd.tuning.comparison"],
     ["experiments", "paper_tables", "theory_report"],
 ]
 

@@ -72,6 +72,7 @@ SMALLER = {
     r"(experiments\.\w+ --preset smoke.*)": r"\1 --seeds 0",
     r"--seeds 0 1 2": "--seeds 0 1",
     r"(experiments\.run --methods .*)": r"\1 --lr 0.1 0.4 --tuning-seeds 100 --seeds 0",
+    r"(softmax:Softmax .*)": r"\1 --trials 2",
     r"(--lr 0\.05) 0\.1 (0\.2)": r"\1 \2",
     r"(--lambda-n \S+) 0\.1 0\.2 0\.4": r"\1 0.4",
     r"(--lambda-n 0 .*)": r"\1 --seeds 0 --epochs 1",

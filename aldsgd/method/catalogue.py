@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 
 from aldsgd.graphs import Rotation, Topology, parse_set
 from aldsgd.method.overrides import preset_attributes
+from aldsgd.method.ranges import Range, range_of
 from aldsgd.method.schedule import KINDS, Schedule
 from aldsgd.support.as_python import ours, scalar, takes_scalars
 from aldsgd.support.errors import ConfigError, brief, checked_choice
@@ -84,8 +85,9 @@ class Option:
 
     @classmethod
     def of(cls, argument: Parameter) -> "Option | None":
-        """What makes an argument an option, None where nothing does."""
-        return next((told for told in getattr(argument.annotation, "__metadata__", ()) if isinstance(told, cls)), None)
+        """Return what makes an argument an option, if anything does. A ``Range`` alone is enough."""
+        notes = getattr(argument.annotation, "__metadata__", ())
+        return next((told for told in notes if isinstance(told, cls)), range_of(argument) and cls(argument.name))
 
 
 def check_options(arguments: Iterable[Parameter], given: Mapping[str, Any]) -> None:
@@ -291,6 +293,8 @@ class Method:
     asynchronous: bool = False
     place: int = 100
     standard: bool = True
+    #: The options that a fair comparison searches by default.
+    ranges: Mapping[str, Range] = field(default_factory=dict)
 
     @classmethod
     def of(
@@ -303,14 +307,15 @@ class Method:
         ``make``, where they are not those that it shows. more: fields of the entry.
         """
         arguments = arguments or arguments_of(make)
-        found = []
+        found, ranges = [], {}
         for one in arguments:
             if (told := Option.of(one)) and one.name not in without:
                 made = option(defaults.get(one.name, one.default), told.help, told.choices, when=told.when)
                 found.append((told.name or one.name, one.annotation.__origin__, made))
+                ranges |= {told.name or one.name: searched} if (searched := range_of(one)) else {}
         options = make_dataclass("Options", found, bases=(base,), frozen=True)
         more = {"graph": arguments[0].name != "n", "asynchronous": getattr(make, "asynchronous", False)} | more
-        return cls(name, label, lambda o, setting: built(make, o, setting, arguments), options, **more)
+        return cls(name, label, lambda o, setting: built(make, o, setting, arguments), options, ranges=ranges, **more)
 
     @cached_property
     def defaults(self) -> dict[str, Any]:

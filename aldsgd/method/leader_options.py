@@ -4,6 +4,7 @@ value."""
 from typing import Annotated, Any
 
 from aldsgd.method.catalogue import Option
+from aldsgd.method.ranges import Range
 from aldsgd.support.errors import checked_counts, checked_numbers
 
 
@@ -20,10 +21,11 @@ _CANDIDATES = "who may lead a worker; closed includes the worker itself"
 _SHARPNESS = "with --selection soft or rank, how strongly the best worker is preferred"
 _SHIFT = "step size from the neighbourhood mean toward the best worker"
 _SHARED = "number of samples that all workers share, for --judge shared"
-C1 = Annotated[float, Option("averaging weight of the lowest-loss leader (w_N)", check_schedulable)]
-C2 = Annotated[float, Option("averaging weight of the highest-degree leader (w_tau)", check_schedulable)]
-P1 = Annotated[float, Option("pull toward the lowest-loss leader (lambda_N)", check_schedulable)]
-P2 = Annotated[float, Option("pull toward the highest-degree leader (lambda_tau)", check_schedulable)]
+# A fair comparison searches each coefficient from zero, which turns it off, to twice the default of the authors.
+C1 = Annotated[float, Option("averaging weight of the lowest-loss leader (w_N)", check_schedulable), Range(0, 0.6)]
+C2 = Annotated[float, Option("averaging weight of the highest-degree leader (w_tau)", check_schedulable), Range(0, 0.2)]
+P1 = Annotated[float, Option("pull toward the lowest-loss leader (lambda_N)", check_schedulable), Range(0, 0.4)]
+P2 = Annotated[float, Option("pull toward the highest-degree leader (lambda_tau)", check_schedulable), Range(0, 0.4)]
 Order = Annotated[str, Option(_ORDER, choices=("released", "printed"))]
 Scale = Annotated[str, Option(_SCALE, choices=("one", "lr"), when=lambda o: o.order != "released")]
 Period = Annotated[int, Option("number of steps between leader updates, counted within each epoch", checked_counts)]

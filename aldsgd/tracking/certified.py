@@ -51,6 +51,7 @@ _NOT_DECIDING = (
     "aldsgd/training/signals.py",
     "aldsgd/training/unused_settings.py",
     "aldsgd/training/watching.py",
+    "aldsgd/tuning/",
     "aldsgd/engines/fused/",
     "aldsgd/engines/gpu/",
     "baselines/__init__.py",

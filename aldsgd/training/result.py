@@ -149,7 +149,17 @@ class Result:
         return model.eval()
 
     def save(self, folder: str | Path) -> Path:
-        """Write this process's models, and on rank 0 also the averaged model, for ``load_model``. Return the folder."""
+        """Write this process's models, and on rank 0 also the averaged model, for ``load_model``. Return the folder.
+
+        Plain modules, such as ``averaged_model()`` and ``workers.modules``, do not preprocess. Use the values in the
+        folder's ``model.json``:
+
+        - Images: pixels become ``(x / 255 - mean) / std``.
+        - Tables: numeric and date columns come first, then text columns, each in the order of ``columns``. A date is
+          the number of days since 1970. Text is one-hot encoded over its ``values``, with one more input if the column
+          has a ``rest``. All inputs are then standardised with ``mean`` and ``std``, and missing numbers become 0.
+        - Regression: the prediction is ``output * scale[1] + scale[0]``. Only ``averaged_model()`` applies this itself.
+        """
         hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
         states = {worker: module.state_dict() for worker, module in hosted}
         about = self.about | {"workers": self.workers.n}

@@ -1,34 +1,38 @@
 """Carry out ``experiments.run --methods``: search, choose, retrain, and show one table and one figure."""
 
 from argparse import Namespace
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
+from aldsgd.method.ranges import Range
+from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
+from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import amount
+from aldsgd.tuning.comparison import Comparison
+from aldsgd.tuning.search import Job, Scores, Search
 from experiments.cli import output, training
 from experiments.cli.heading import print_edits
 from experiments.cli.run_lists import lacking_runs
-from experiments.cli.tuning_options import read_methods, read_tuning
+from experiments.cli.tuning_options import read_methods, read_search
 from experiments.report.captions import describe_runs, listed
-from experiments.report.cells import Table, Unit
-from experiments.report.latex_tables import width_beside
-from experiments.report.layouts import print_table, to_csv, to_latex
+from experiments.report.layouts import print_table
 from experiments.report.paper.effect import effect_table
-from experiments.report.tuned import describe_tuning, search_table, tuned_table
+from experiments.report.tuned import describe_point, trials_table, tuned_table
 from experiments.running.command import Session
-from experiments.running.configuration import Planned
+from experiments.running.configuration import Planned, RunConfig
 from experiments.running.forecast import announce
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.runner import as_present
 from experiments.running.wrapping import wrapped
+from experiments.shared.trials import Trial
 from experiments.study.earlier_version import against_earlier_version
-from experiments.study.results import Results
-from experiments.study.tuning import Tuning
+from experiments.study.measures import VALUES
+from experiments.study.results import Results, Row
 from figures import sheets, style
-from figures.compare import plot_comparison
 from figures.options import OWN_FIGURES
 
 
@@ -38,31 +42,43 @@ def compare_methods(session: Session, options: Namespace) -> None:
     how = with_working_gpus(execution(options, OWN))
     folder = Path(options.out or options.results or OWN_FIGURES)
     with sheets.requested(options.figure_width, options.figure_style) as width:
-        tuning = read_tuning(options, methods, how)
+        search = read_search(options, methods, how)
+        configs = {each.label: method.config for each, method in zip(search.contenders, methods, strict=True)}
         style.check_out(folder)
-        planned = _as_held(tuning.search_runs(), how)
-        _print_plan(tuning, planned, how)
+        trials = _as_held(_plan(search.jobs(), configs, validation=search.validation), how)
+        _print_plan(search, configs, trials, how)
 
-        training.train(session, "search", planned, how)
-        search = tuning.search_results(planned, str(how.results))
-        chosen = tuning.choose(search)
+        runs = _train(session, "search", trials, how)
+        metric = runs[0].metrics[0]
+        scores = Scores(search, [*map(VALUES["mean"], runs)], metric, runs[0].higher_is_better(metric))
         print()
-        print_table(search_table(tuning, search, chosen))
+        print_table(trials_table(scores))
         print()
 
-        planned = _as_held(tuning.final_runs(chosen), how)
-        training.train(session, "final runs", planned, how)
-        results = tuning.final_results(planned, str(how.results))
-        table = tuned_table(tuning, chosen, results)
+        final = _as_held(_plan(search.final_jobs(scores.chosen), configs), how)
+        comparison = Comparison(scores, search.by_method(_train(session, "final runs", final, how)))
         print()
-        print_table(table)
-        _print_edges(tuning, chosen)
-        if of_edit := against_earlier_version(results, str(how.results)):
-            print()
-            print_table(effect_table(of_edit))
+        print_table(tuned_table(scores, comparison.runs))
+        _print_edges(scores)
+        _print_effect_of_edit(comparison, final, how)
+
+        # The name follows from the runs, so no other comparison replaces these files.
+        keys = [run.key for by_seed in comparison.runs.values() for run in by_seed.values()]
+        keys += [] if search.names == ["lr"] else [run.key for run in runs]
         destination = output.Destination(folder=folder, strict=True)
-        destination.pending.append(partial(_write_files, tuning, results, table, folder, width))
+        destination.pending.append(partial(comparison.save, folder / f"tuned_{digest(repr(keys))[:8]}", width))
         output.write_pending(destination)
+
+
+def _plan(jobs: Sequence[Job], configs: Mapping[str, RunConfig], validation: int | None = None) -> list[Planned]:
+    return [
+        (
+            f"{job.contender.label}, {describe_point(job.point)}",
+            job.seed,
+            configs[job.contender.label].but(**job.options, seed=job.seed, validation=validation),
+        )
+        for job in jobs
+    ]
 
 
 def _as_held(planned: list[Planned], how: Execution) -> list[Planned]:
@@ -73,39 +89,56 @@ def _as_held(planned: list[Planned], how: Execution) -> list[Planned]:
     return planned
 
 
-def _print_plan(tuning: Tuning, search: list[Planned], how: Execution) -> None:
-    """Print the setting, and the cost of both stages. The time of a run does not depend on its learning rate."""
-    final = tuning.final_runs(dict.fromkeys(tuning.methods, tuning.rates[0]))
-    print(f"Setting: {describe_runs(list(tuning.methods.values()))}")
-    print_edits(config for *_, config in search)
+def _train(session: Session, name: str, planned: Sequence[Planned], how: Execution) -> list[Run]:
+    training.train(session, name, planned, how)
+    stored = RunStore(str(how.results)).found({config.key for *_, config in planned})
+    check_same_data(stored.values(), "remove those of one copy, and train them again")
+    return [stored[config.key] for *_, config in planned]
+
+
+def _print_plan(search: Search, configs: Mapping[str, RunConfig], trials: list[Planned], how: Execution) -> None:
+    """Print the setting, and the cost of both stages. The first trial of each method stands in for its best one."""
+    final = _plan(search.final_jobs({each.label: each.points[0] for each in search.contenders}), configs)
+    print(f"Setting: {describe_runs(list(configs.values()))}")
+    print_edits(config for *_, config in trials)
     plan = (
-        f"The search has {amount(len(search), 'run')}: {len(tuning.methods)} methods, {len(tuning.rates)} learning "
-        f"rates and {amount(len(tuning.tuning_seeds), 'seed')}, evaluated on {tuning.validation:,} held-out training "
-        f"samples. Then {amount(len(final), 'final run')} use all training samples and the test set."
+        f"The search has {amount(len(trials), 'run')}: {len(configs)} methods, up to {search.budget} trials and "
+        f"{amount(len(search.tuning_seeds), 'seed')}, evaluated on {search.validation:,} held-out training samples. "
+        f"Then {amount(len(final), 'final run')} use all training samples and the test set."
     )
+    if search.names == ["lr"] and any(part.ranges for config in configs.values() for part, _ in config.parts):
+        plan += " Only the learning rate is searched; --trials N also searches the methods' own options."
     print(wrapped(plan), flush=True)
-    if lacking_runs(search, [str(how.results)]):
-        announce("search and final runs", [*search, *final], how)
+    if lacking_runs(trials, [str(how.results)]):
+        announce("search and final runs", [*trials, *final], how)
 
 
-def _print_edges(tuning: Tuning, chosen: Mapping[str, float]) -> None:
-    if not (labels := tuning.at_edge(chosen)):
+def _print_edges(scores: Scores) -> None:
+    at_edge = [each for each in scores.search.contenders if "lr" in scores.at_edge(each)]
+    if not at_edge:
         return
-    lower = [tuning.rates[0] / 2] * (tuning.rates[0] in chosen.values())
-    higher = [tuning.rates[-1] * 2] * (tuning.rates[-1] in chosen.values())
+    axes = [each.space["lr"] for each in at_edge]
+    ends = [end for axis in axes for end in ((axis.low, axis.high) if isinstance(axis, Range) else axis)]
+    is_lowest = [scores.chosen[each.label]["lr"] ** 2 < min(ends) * max(ends) for each in at_edge]
+    rates = [min(ends) / 2] * any(is_lowest) + sorted({*ends}) + [max(ends) * 2] * (not all(is_lowest))
+    wider = f"{rates[0]:g}..{rates[-1]:g}:log" if isinstance(axes[0], Range) else " ".join(f"{r:g}" for r in rates)
     note = (
-        f"The best learning rate of {listed(labels)} is at the edge of the grid. To widen it, repeat the command with"
+        f"The best learning rate of {listed(each.label for each in at_edge)} is at the edge of the search. To widen "
+        "it, repeat the command with"
     )
-    print(f"\n{wrapped(note)}\n  --lr {' '.join(f'{rate:g}' for rate in (*lower, *tuning.rates, *higher))}")
+    print(f"\n{wrapped(note)}\n  --lr {wider}")
 
 
-def _write_files(tuning: Tuning, results: Results, table: Table, folder: Path, width: float) -> list[Path]:
-    """Write the figure and the table. Their name follows from the runs, so no other comparison replaces them."""
-    stem = folder / f"tuned_{digest(repr([run.key for *_, run in results]))[:8]}"
-    with style.sheet(width):
-        subject = f"{Unit.of(results).label} during training, with {amount(len(tuning.seeds), 'seed')}"
-        figure = plot_comparison(results.rows, subject=subject)
-        style.caption(figure, style.verbatim(describe_tuning(tuning)))
-        figures = style.save(figure, stem)
-    texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
-    return output.write_beside(stem, figures, texts)
+def _print_effect_of_edit(comparison: Comparison, final: Sequence[Planned], how: Execution) -> None:
+    """Compare the final runs of custom code with those of its earlier version, if that had the same choices."""
+    # Rows are paired only on one graph, so a method that uses none gets the name of the others' graph.
+    graph = next((config.graph for *_, config in final if config.uses_graph), RunConfig.graph)
+    first = next(iter(comparison.runs))
+    rows = [
+        Row(Trial(label, config.but(graph=graph), "", baseline=None if label == first else first), [*runs], runs)
+        for (label, runs), (*_, config) in zip(comparison.runs.items(), final, strict=False)
+    ]
+    results = Results("", rows)
+    if of_edit := against_earlier_version(results, str(how.results)):
+        print()
+        print_table(effect_table(of_edit))

@@ -1,40 +1,71 @@
-"""The command line of ``experiments.run --methods``, which compares several methods at their best learning rates."""
+"""The command line of ``experiments.run --methods``, which compares several methods after an equal search."""
 
 import argparse
 from argparse import Namespace
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
-from aldsgd.support.errors import ConfigError
+from aldsgd.method.catalogue import Method
+from aldsgd.method.ranges import Range
+from aldsgd.support.errors import ConfigError, plain
 from aldsgd.support.paths import expand_arguments
-from baselines import discovery
+from aldsgd.tuning import planning
+from aldsgd.tuning.planning import DEFAULT_TRIALS, FINAL_SEEDS, ON_MATCHA, TUNABLE, TUNING_SEEDS
+from aldsgd.tuning.search import Search
 from experiments.cli.sweep_options import take_axes
-from experiments.report.paper import wording
-from experiments.running.configuration import RunConfig, linked, option_names
+from experiments.running.configuration import DEFAULTS, RunConfig, linked, option_names
 from experiments.running.options import Execution, Parser, launched, read_fields
-from experiments.running.run_options import configuration
+from experiments.running.run_options import ALIASES, configuration
 from experiments.study.changing import options_of
 from experiments.study.overrides import flag_of
-from experiments.study.tuning import FINAL_SEEDS, GRID_FACTORS, TUNING_SEEDS, VALIDATION_SHARE, Tuning
 from figures.options import OWN_FIGURES, add_style_options
 
-#: After the name of AL-DSGD or of a variant, this selects MATCHA as its base algorithm.
-_ON_MATCHA = "_matcha"
 #: Fields that a comparison gives only to the methods that can use them.
 _WHERE_USED = ("graph", "graphs", "graph_order", "disconnected", "virtual")
 #: The options that need ``--methods``, by the names under which they are parsed.
-_OWN_OPTIONS = {"tuning_seeds": "--tuning-seeds", "out": "--out", "figure_width": "--width", "figure_style": "--style"}
+_OWN_OPTIONS = {
+    "num_trials": "--trials",
+    "tuning_seeds": "--tuning-seeds",
+    "out": "--out",
+    "figure_width": "--width",
+    "figure_style": "--style",
+}
+#: The name of an option -> what was typed as its values.
+Typed = dict[str, list[str]]
 
 
-def _method_and_core(name: str) -> tuple[str, str | None]:
-    return (name.removesuffix(_ON_MATCHA), "matcha") if name.endswith(_ON_MATCHA) else (name, None)
+class NamedMethod(NamedTuple):
+    """One of ``--methods``, with what its runs share, and with its values and ranges as ``plan_search`` takes them."""
+
+    entry: Method
+    config: RunConfig
+    given: dict[str, Any]
+
+
+def _split_methods(words: Sequence[str]) -> list[tuple[str, Typed]]:
+    """Return each method with the options OPTION=VALUE,VALUE that follow it."""
+    methods: list[tuple[str, Typed]] = []
+    for word in words:
+        name, equals, values = word.partition("=")
+        if not equals:
+            methods.append((word, {}))
+            continue
+        flag = f"--{name.replace('_', '-')}"
+        flag = next((known for known, alias in ALIASES.items() if alias == flag), flag)
+        name = flag[2:].replace("-", "_")
+        if not methods or name in methods[-1][1] or "" in values.split(","):
+            raise ConfigError(f"{plain(word)} must follow its method, once and without spaces: aldsgd p1=0,0.1,0.2")
+        methods[-1][1][name] = values.split(",")
+    return methods
 
 
 def named_methods(arguments: list[str]) -> list[str]:
     """Return the methods after ``--methods``. The parser needs them first, since they add their options to it."""
     scanner = Parser(add_help=False)
     scanner.add_argument("--methods", nargs="*", default=[])
-    return [_method_and_core(name)[0] for name in scanner.parse_known_args(expand_arguments(arguments))[0].methods]
+    words = scanner.parse_known_args(expand_arguments(arguments))[0].methods
+    return [name.removesuffix(ON_MATCHA) for name, _ in _split_methods(words)]
 
 
 def add_tuning_options(parser: argparse.ArgumentParser) -> None:
@@ -46,11 +77,19 @@ def add_tuning_options(parser: argparse.ArgumentParser) -> None:
         metavar="METHOD",
         help="tune each of these methods over the values of --lr on --validation samples (default: six rates, and a "
         f"tenth of the samples), retrain it with --seeds (default: {len(FINAL_SEEDS)} seeds), and compare it with the "
-        f"first; after AL-DSGD or a variant, {_ON_MATCHA} selects MATCHA as its base algorithm",
+        f"first; after AL-DSGD or a variant, {ON_MATCHA} selects MATCHA as its base algorithm; OPTION=VALUE after a "
+        "method applies to it alone, and OPTION=A,B,C or OPTION=LOW..HIGH[:log] is searched",
     )
+    described = (
+        "number of trials of each method, over the learning rate and every option that has a range (default: "
+        f"{DEFAULT_TRIALS} if you search more than a list of learning rates; otherwise only these are searched)"
+    )
+    parser.set_defaults(num_trials=None)
+    if "--trials" not in parser._option_string_actions:  # a custom method may use the name
+        group.add_argument("--trials", dest="num_trials", type=int, metavar="N", help=described)
     seeds = " ".join(map(str, TUNING_SEEDS))
     group.add_argument("--tuning-seeds", type=int, nargs="+", metavar="SEED", help=f"of the search (default: {seeds})")
-    if "--out" not in parser._option_string_actions:  # a custom method may use the name
+    if "--out" not in parser._option_string_actions:
         described = f"folder for its figure and table (default: that of --results, else {OWN_FIGURES})"
         group.add_argument("--out", type=Path, metavar="DIR", help=described)
     add_style_options(parser)
@@ -64,76 +103,110 @@ def check_without_methods(options: Namespace) -> None:
             raise ConfigError(f"{flag} has no effect without --methods; leave it out")
 
 
-def _configure(options: Namespace, name: str, all_options: set[str]) -> tuple[RunConfig, set[str]]:
-    """Return the run of one method, and the names of the given options that do not apply to it."""
-    method, core = _method_and_core(name)
-    if core and "core" not in discovery.method(method).defaults:
-        raise ConfigError(f"{method} has no base algorithm to choose; write it without {_ON_MATCHA}")
-    given = vars(options) | {"method": method, "core": core or options.core}
-    inside = {field: given[field] for field in ("core", "inner") if given[field] is not None}
-    plain = RunConfig(method=method, graphs=2, virtual=True, options=inside)
-    foreign = (all_options - options_of(plain).keys()) | (plain.unused.keys() & _WHERE_USED)
-    config = configuration(own := Namespace(**given | dict.fromkeys(foreign)))
-    if own.data is None:  # it named a dataset, and no folder
+def _read_range(name: str, text: str) -> Range:
+    limits = text.removesuffix(":log")
+    try:
+        low, high = map(float, limits.split(".."))
+    except ValueError:
+        raise ConfigError(f"{name}: {plain(text)} is no range; write LOW..HIGH or LOW..HIGH:log") from None
+    return Range(low, high, log=limits != text)
+
+
+def _read_values(config: RunConfig, name: str, texts: Sequence[str]) -> Any:
+    """Return what was typed for an option: its values as a list, or a ``Range``."""
+    owner = next((entry.options for entry, _ in config.parts if name in entry.defaults), RunConfig)
+    default = (DEFAULTS | options_of(config)).get(name)
+    if len(texts) == 1 and ".." in texts[0] and not isinstance(default, str):
+        return _read_range(name, texts[0])
+    if isinstance(default, bool):
+        if not {text.lower() for text in texts} <= {"true", "false"}:
+            raise ConfigError(f"{name} must be true or false, not {plain(','.join(texts))}")
+        return [text.lower() == "true" for text in texts]
+    if isinstance(default, tuple):
+        return read_fields(Namespace(**{name: texts}), owner)[name]
+    return [read_fields(Namespace(**{name: [text] if name == "lr" else text}), owner)[name] for text in texts]
+
+
+def _take_searched(options: Namespace, method_options: set[str]) -> Typed:
+    """Return the options with several values or a range, and all tunable settings that were given, and unset them."""
+    typed = take_axes(options)
+    for name in options.sweepable:
+        if isinstance(text := getattr(options, name), str) and (name in TUNABLE or ".." in text and text[-1] != "."):
+            typed[name] = [text]
+    typed |= {"lr": options.lr} if options.lr else {}
+    typed |= {"nesterov": ["true"]} if options.nesterov else {}
+    vars(options).update(dict.fromkeys(typed))
+    if others := sorted(typed.keys() - method_options - {*TUNABLE}):
+        raise ConfigError(f"{flag_of(others[0])} is part of the problem, and is not tuned; give it one value")
+    return typed
+
+
+def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tuple[NamedMethod, set[str]]:
+    """Return one method, and the names of the options of other methods that do not apply to it."""
+    entry, implied = planning.parse_method(name)
+    method = name.removesuffix(ON_MATCHA)
+    inside = {field: value for field in ("core", "inner") if (value := getattr(options, field)) is not None}
+    inside |= implied | {field: values[0] for field in ("core", "inner") if (values := own.get(field))}
+    bare = RunConfig(method=method, graphs=2, virtual=True, options=inside)
+    names = {*TUNABLE, *options_of(bare)}
+    foreign = (options.method_options - names) | (bare.unused.keys() & _WHERE_USED)
+
+    shared = Namespace(**vars(options) | inside | {"method": method} | dict.fromkeys(foreign))
+    # An option may have an effect only together with a searched one, so ``plan_search`` checks those of the method.
+    typed = {name: value for name in names if (value := getattr(shared, name, None)) is not None}
+    vars(shared).update(dict.fromkeys(typed.keys() - inside.keys()))
+    config = linked(configuration(shared), options.link)
+    if shared.data is None:  # it named a dataset, and no folder
         options.dataset, options.data = config.dataset, None
-    return linked(config, options.link), foreign
+    given = {}
+    for part, _ in bare.parts:
+        given |= read_fields(Namespace(**typed), part.options)
+    for option, texts in ({option: searched[option] for option in searched if option in names} | own).items():
+        given[option] = _read_values(bare, option, texts) if option in names else texts
+    return NamedMethod(entry, config, given), foreign
 
 
-def _label(config: RunConfig) -> str:
-    label, core = discovery.method(config.method).label, config.record().get("core")
-    return label if core in (None, "dpsgd") else f"{label} on {wording.BASE_NAMES.get(core, core)}"
-
-
-def read_methods(options: Namespace) -> dict[str, RunConfig]:
-    """Return label -> run for each method. An option goes to the methods that have it. Raises ConfigError."""
+def read_methods(options: Namespace) -> list[NamedMethod]:
+    """Return each of ``--methods``. An option of the command goes to the methods that have it. Raises ConfigError."""
     if options.method or options.extend:
         raise ConfigError(f"--methods cannot be combined with {'--method' if options.method else '--extend'}")
+    if options.worker_lr:
+        raise ConfigError("--methods tunes one learning rate for all workers; leave out those of single workers")
     if launched() > 1:
         raise ConfigError("the final runs depend on the search: start this command without a launcher, and use --jobs")
-    if swept := take_axes(options):
-        raise ConfigError(f"--methods tunes only --lr; give {flag_of(next(iter(swept)))} one value")
-    shared = Namespace(**vars(options) | {"lr": None, "validation": None})
-    all_options = set().union(*(option_names(_method_and_core(name)[0]) for name in options.methods))
-    configs, foreign = zip(*(_configure(shared, name, all_options) for name in options.methods), strict=True)
+    named = _split_methods(options.methods)
+    method_options = set[str]().union(*(option_names(name.removesuffix(ON_MATCHA)) for name, _ in named))
+    searched = _take_searched(options, method_options)
+    shared = Namespace(**vars(options) | {"validation": None, "method_options": method_options})
+    methods, foreign = zip(*(_configure(shared, name, own, searched) for name, own in named), strict=True)
     options.data = shared.data
     for name in sorted(set.intersection(*foreign)):
-        if getattr(options, name, None) is not None:
+        if getattr(options, name, None) is not None or name in searched:
             raise ConfigError(f"{flag_of(name)} has no effect on any of these methods; leave it out")
-    methods = {_label(config): config for config in configs}
-    if len(methods) < max(2, len(configs)):
-        raise ConfigError("--methods needs two or more methods with different names; for one, use --method")
-    if len({config.in_virtual_time for config in configs}) > 1:
+    if len({method.config.in_virtual_time for method in methods}) > 1:
         raise ConfigError("an asynchronous method can be compared with the others only in virtual time; add --virtual")
-    return methods
+    return list(methods)
 
 
-def _read_field(name: str, typed: object) -> Any:
-    return read_fields(Namespace(**{name: typed}), RunConfig).get(name)
-
-
-def read_tuning(options: Namespace, methods: dict[str, RunConfig], execution: Execution) -> Tuning:
-    """Return the search and the final runs that a command line asks for. Raises ConfigError."""
-    first = next(iter(methods.values()))
-    if not isinstance(first.lr, float):
-        raise ConfigError("--methods tunes one learning rate for all workers; leave out those of single workers")
-    given = {_read_field("lr", [rate]) for rate in options.lr or ()}
-    rates = sorted(given or (first.lr * factor for factor in GRID_FACTORS))
-    if len(rates) < 2:
-        raise ConfigError("--methods tunes the learning rate; give --lr two or more values, or leave it out")
-    for rate in rates:
-        first.but(lr=rate).settings()  # an invalid value is rejected before any other is trained
-    tuning_seeds = list(dict.fromkeys(options.tuning_seeds or TUNING_SEEDS))
-    if not all(0 <= seed < 2**32 for seed in tuning_seeds):
-        raise ConfigError("--tuning-seeds must not be negative, and must be below 2^32")
-    if shared := sorted({*tuning_seeds} & {*options.seeds}):
-        raise ConfigError(f"seed {shared[0]} is also a seed of the search; give other --seeds or --tuning-seeds")
-    validation = _held_out(options, first, execution)
-    return Tuning(methods=methods, rates=rates, validation=validation, tuning_seeds=tuning_seeds, seeds=options.seeds)
-
-
-def _held_out(options: Namespace, config: RunConfig, execution: Execution) -> int:
+def read_search(options: Namespace, methods: Sequence[NamedMethod], execution: Execution) -> Search:
+    """Return the search that a command line asks for. Raises ConfigError."""
     from experiments.running.samples import samples_of  # only here, since it loads torch
 
-    if (given := _read_field("validation", options.validation)) is not None:
-        return given
-    return max(1, round(VALIDATION_SHARE * len(samples_of(config, execution).train_targets)))
+    first = methods[0].config
+    search = planning.plan_search(
+        [(method.entry, method.given) for method in methods],
+        first,
+        samples=len(samples_of(first, execution).train_targets),
+        trials=options.num_trials,
+        validation=read_fields(Namespace(validation=options.validation), RunConfig).get("validation"),
+        tuning_seeds=options.tuning_seeds or TUNING_SEEDS,
+        seeds=options.seeds,
+    )
+    for method, contender in zip(methods, search.contenders, strict=True):
+        for point in contender.points:  # an invalid value is rejected before any other is trained
+            config = method.config.but(**contender.fixed, **point)
+            config.settings()
+            for name in sorted(config.unused.keys() & TUNABLE):
+                if getattr(config, name) != DEFAULTS[name]:
+                    raise ConfigError(f"{flag_of(name)} has no effect without {config.unused[name]}")
+    return search

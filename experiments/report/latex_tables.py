@@ -165,9 +165,16 @@ class Panel:
     widths: dict[int, int]
     page_width: int
     escape: Callable[[str], str]
+    #: Whether it leaves out a row that has only a name here.
+    skips_blank: bool = False
+
+    def _shows(self, row: Sequence[str]) -> bool:
+        return not self.skips_blank or is_heading(row) or any(row[position] for position in self.widths if position)
 
     def height(self, row: Sequence[str]) -> float:
         """Estimate the height of a row."""
+        if not self._shows(row):
+            return 0.0
         if is_heading(row):
             return LINE_HEIGHT * len(wrap_lines(row[0], self.page_width - INDENT)) + 5
         cells = ((row[position], width) for position, width in self.widths.items())
@@ -185,7 +192,7 @@ class Panel:
             " & ".join(map(self._head, self.widths)) + r" \\",
             r"\midrule",
         ]
-        for number, row in enumerate(rows):
+        for number, row in enumerate(filter(self._shows, rows)):
             if is_heading(row):
                 text = rf"\textbf{{{self._cell(row[0][2:-2], int(self.page_width / BOLD))}}}"
                 lines += [r"\addlinespace"] * bool(number)
@@ -211,13 +218,38 @@ class Panel:
         return rf"\parbox[t]{{{width}pt}}{{\raggedright\hangindent={INDENT}pt {self.escape(text)}\strut}}"
 
 
+def group_columns(
+    keys: Sequence[Extent], others: Sequence[Extent], breaks: Sequence[int], width: int
+) -> list[list[Extent]]:
+    """Divide the columns at the positions ``breaks``, but keep parts together that fit without being narrowed."""
+    groups: list[list[Extent]] = []
+    for _, part in groupby(others, lambda column: sum(column.position >= position for position in breaks)):
+        columns = [*part]
+        if groups and sum(each.natural + USUAL_GAP for each in (*keys, *groups[-1], *columns)) - USUAL_GAP <= width:
+            groups[-1] += columns
+        else:
+            groups.append(columns)
+    return groups
+
+
 def make_panels(
-    titles: Sequence[str], rows: Sequence[Sequence[str]], width: int, escape: Callable[[str], str], wrap_above: int
+    titles: Sequence[str],
+    rows: Sequence[Sequence[str]],
+    width: int,
+    escape: Callable[[str], str],
+    wrap_above: int,
+    breaks: Sequence[int] = (),
 ) -> list[Panel]:
     columns = [[row[position] for row in rows if not is_heading(row)] for position in range(len(titles))]
     extents = [measure(position, titles[position], cells, wrap_above) for position, cells in enumerate(columns)]
     sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
     keys = count_keys(rows)
+    if breaks:
+        return [
+            Panel(titles, sides, widths, width, escape, skips_blank=True)
+            for group in group_columns(extents[:keys], extents[keys:], breaks, width)
+            for widths in split_columns(extents[:keys], group, width, USUAL_GAP)
+        ]
     return [
         Panel(titles, sides, widths, width, escape)
         for widths in split_columns(extents[:keys], extents[keys:], width, NARROWEST_GAP)
@@ -286,8 +318,9 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     titles, *rows = table.text
     escape = latex if table.is_markdown else _escape_latex
     width = int(page_width * POINTS_PER_INCH)
-    panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)
-    if len(panels) > 1:
+    breaks = [position for position, title in enumerate(table.rows) if title in table.breaks]
+    panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE, breaks)
+    if len(panels) > 1 and not breaks:
         stacked_rows = [*map(stack_intervals, rows)]
         if len(stacked := make_panels(titles, stacked_rows, width, escape, WRAP_ABOVE_IF_STACKED)) < len(panels):
             panels, rows = stacked, stacked_rows
@@ -296,10 +329,11 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     reference = _label("tab", label)
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont"
     title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
+    notes_height = LINE_HEIGHT * math.ceil(1.1 * text_width(table.notes) / width)
+    pages = [*split_pages(panels, rows, caption_height, (COLUMN_HEIGHT if in_column else PAGE_HEIGHT) - notes_height)]
+    pages[-1] += [r"\smallskip", rf"\raggedright {escape(table.notes)}\par"] if table.notes else []
     floats = []
-    for number, page in enumerate(
-        split_pages(panels, rows, caption_height, COLUMN_HEIGHT if in_column else PAGE_HEIGHT)
-    ):
+    for number, page in enumerate(pages):
         first = [rf"\caption{{{title}{escape(caption)}}}", rf"\label{{{reference}}}"]
         top = [rf"Table~\ref{{{reference}}}, continued\par"] if number else first
         lines = [rf"\begin{{{environment}}}[tp]", r"\centering", *top, r"\smallskip", font, *page]

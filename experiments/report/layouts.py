@@ -44,7 +44,8 @@ def to_markdown(table: Table, title: str = "") -> str:
     heading = f"**{escape_markdown(title)}**\n\n" if title else ""
     caption = table.caption if table.is_markdown else escape_paragraph(table.caption)
     rows = ("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])
-    return "\n".join([heading + caption, "", *rows])
+    notes = ["", escape_paragraph(table.notes)] if table.notes else []
+    return "\n".join([heading + caption, "", *rows, *notes])
 
 
 def _with_name_columns(table: Table) -> Any:
@@ -69,7 +70,8 @@ def _with_name_columns(table: Table) -> Any:
 def _comment(table: Table) -> str:
     """Return the caption, followed by the headings that a reader sees in place of the names of columns."""
     renamed = [f"{title} is shown as {table.shown[title]}" for title in table.rows if title in table.shown]
-    return f"{table.caption} Columns: {'; '.join(renamed)}." if renamed else table.caption
+    caption = f"{table.caption} {table.notes}" if table.notes else table.caption
+    return f"{caption} Columns: {'; '.join(renamed)}." if renamed else caption
 
 
 def to_csv(table: Table) -> str:

@@ -28,7 +28,8 @@ def to_terminal(table: Table, width: int | None = None) -> str:
     columns = [list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)]
     if table.is_markdown:  # a link's address is of no use here, and is longer than a column
         columns = [[LINK.sub(r"\1", cell) for cell in column] for column in columns]
-    caption, notes = fill(printable(table.caption), min(width, 120), break_on_hyphens=False), []
+    paragraphs = [table.caption, table.notes] if table.notes else [table.caption]
+    caption, *notes = (fill(printable(text), min(width, 120), break_on_hyphens=False) for text in paragraphs)
     if not table.concise:
         columns, notes = summary(columns), [fill(NOTE, width)]
         caption = shorten(printable(table.caption).partition(". ")[0], width, placeholder=" ...")

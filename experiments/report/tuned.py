@@ -1,61 +1,101 @@
-"""The tables of a comparison of tuned methods: the search on validation samples, and the paired final results."""
+"""The tables of a comparison of tuned methods: the trials on validation samples, and the paired final results."""
 
-from collections.abc import Mapping, Sequence
-from functools import partial
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
+from aldsgd.method.ranges import Range
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
+from aldsgd.support.statistics import mean_interval
+from aldsgd.tuning.search import Contender, Scores, Search
 from experiments.report.captions import describe_runs, graph_name, listed
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.conditions import describe_split
 from experiments.report.paper import wording
 from experiments.report.paper.communication import byte_unit
-from experiments.running.configuration import DEFAULTS, RunConfig
-from experiments.study.changing import options_of
+from experiments.running.configuration import DEFAULTS, from_record
 from experiments.study.measures import bytes_sent
-from experiments.study.overrides import describe
-from experiments.study.results import Results, Row
+from experiments.study.overrides import describe, shareable, symbol
+from experiments.study.results import ListedTrial, Results, Row
 from experiments.study.sweep import Outcome
-from experiments.study.tuning import Tuning
 
+#: The label of each method -> seed -> its final run.
+FinalRuns = Mapping[str, Mapping[int, Run]]
 _WORKERS = ("mean", "worst")
 _EDGE_MARK = "*"
 _NAMED_ELSEWHERE = {
-    *("method", "core", "budget", "edits", "lr", "dataset", "model", "train_images", "epochs", "precision"),
+    *("method", "edits", "seed", "dataset", "model", "train_images", "epochs", "precision"),
     *("workers", "graph", "graphs", "split", "dirichlet_alpha"),
 }
 
 
-def _graphs(configs: Sequence[RunConfig]) -> str:
-    if not (names := dict.fromkeys(graph_name(config.graph) for config in configs if config.uses_graph)):
-        return ""
-    count = max(config.graphs for config in configs)
-    return f" on {listed(names)} ({f'{count} rotating graphs' if count > 1 else 'no rotation'})"
+def as_results(runs: FinalRuns) -> Results:
+    """Return a row for each method."""
+    return Results("", [Row(ListedTrial(label, "", own[min(own)].config), [*own], own) for label, own in runs.items()])
 
 
-def _changed_settings(configs: Sequence[RunConfig]) -> dict[str, Any]:
-    """Return the settings that are not at their defaults, and that the caption names nowhere else."""
-    return {
-        name: value
-        for config in configs
-        for name, default in (DEFAULTS | options_of(config)).items()
-        if name not in _NAMED_ELSEWHERE and (value := config.record().get(name)) not in (None, default)
-    }
+def _format(value: Any) -> str:
+    return f"{value:g}" if isinstance(value, float) else str(getattr(value, "__name__", value))
 
 
-def describe_tuning(tuning: Tuning) -> str:
+def describe_point(point: Mapping[str, Any], marked: Collection[str] = ()) -> str:
+    """Return a trial as text, such as "lr=0.2, w_N=0.15"."""
+    return ", ".join(f"{symbol(name)}={_format(value)}{_EDGE_MARK * (name in marked)}" for name, value in point.items())
+
+
+def _describe_options(contender: Contender) -> Iterator[str]:
+    for name, axis in contender.space.items():
+        values = f"from {axis}" if isinstance(axis, Range) else f"in {{{', '.join(map(_format, axis))}}}"
+        yield f"{symbol(name)} {values}"
+    fixed = shareable(contender.fixed)
+    if "matcha" in (contender.method, contender.core) and "budget" not in contender.space:
+        fixed.setdefault("budget", from_record({"method": "matcha"}).budget)
+    yield from (f"{symbol(name)}={_format(value)}" for name, value in fixed.items() if name != "core")
+
+
+def _describe_spaces(search: Search) -> Iterator[str]:
+    """Yield a sentence for each group of methods that have the same ranges or fixed values of some options."""
+    owners: dict[str, list[str]] = {}
+    for contender in search.contenders:
+        for text in _describe_options(contender):
+            owners.setdefault(text, []).append(contender.label)
+    groups: dict[str, list[str]] = {}
+    for text, labels in owners.items():
+        groups.setdefault("All methods" if len(labels) == len(search.contenders) else listed(labels), []).append(text)
+    yield from (f"{labels}: {', '.join(texts)}." for labels, texts in groups.items())
+
+
+def describe_budget(search: Search) -> str:
+    """Return the sentence on the number of trials."""
+    exhausted = [
+        f"the grid of {contender.label} has only {len(contender.points)}"
+        for contender in search.contenders
+        if len(contender.points) < search.budget
+    ]
+    return f"Each method has the best of {search.budget} trials" + (f" ({listed(exhausted)})." if exhausted else ".")
+
+
+def describe_setting(search: Search, results: Results) -> str:
     """Return the sentences on the setting and the search, which the table and the figure share."""
-    configs = list(tuning.methods.values())
-    records = [config.record() for config in configs]
-    budget = next((record["budget"] for record in records if record["budget"] is not None), None)
+    records = [row.record for row in results.rows]
+    own = {name for contender in search.contenders for name in (*contender.space, *contender.fixed)}
+    changed = {
+        name: value
+        for record in records
+        for name, value in vars(from_record(record)).items()
+        if name in DEFAULTS.keys() - _NAMED_ELSEWHERE - own and value != DEFAULTS[name]
+    }
+    graphs = ""
+    if on_graph := next((record for record in records if record["graph"]), None):
+        rotation = f"{on_graph['graphs']} rotating graphs" if on_graph["graphs"] > 1 else "no rotation"
+        graphs = f" on {graph_name(on_graph['graph'])} ({rotation})"
     sentences = [
-        f"{wording.SETTING} {describe_runs(configs)}, {amount(configs[0].workers, 'worker')}{_graphs(configs)}, "
-        f"{describe_split(records)}.",
-        "" if budget is None else f"MATCHA has a communication budget of {budget:g}.",
-        describe(_changed_settings(configs)),
-        f"Each method has the best of the learning rates {listed(f'{rate:g}' for rate in tuning.rates)}, chosen by the "
-        f"mean worker on {tuning.validation:,} held-out training samples with "
-        f"{amount(len(tuning.tuning_seeds), 'other seed')}.",
+        f"{wording.SETTING} {describe_runs([*map(from_record, records)])}, "
+        f"{amount(records[0]['workers'], 'worker')}{graphs}, {describe_split(records)}.",
+        describe(changed),
+        f"Trials are ranked by the mean worker on {search.validation:,} held-out training samples, with "
+        f"{amount(len(search.tuning_seeds), 'other seed')}.",
+        *_describe_spaces(search),
     ]
     return " ".join(filter(None, sentences))
 
@@ -70,44 +110,70 @@ def _divergence_note(results: Results) -> str:
     return f"The means include runs that diverged: {listed(rows)}." if rows else ""
 
 
-def search_table(tuning: Tuning, search: Results, chosen: Mapping[str, float]) -> Table:
-    """Return one line per method, and one column per learning rate."""
-    unit, lines = Unit.of(search), list[wording.Line]()
+def _option_cells(search: Search, point: Mapping[str, Any]) -> dict[str, Cell]:
+    return {name: Cell(point.get(name), _format) for name in search.names}
+
+
+def trials_table(scores: Scores) -> Table:
+    """Return a line for each trial of each method."""
+    search, unit, lines = scores.search, Unit(scores.metric, on="validation"), list[wording.Line]()
     digits = 1 if unit.scale == 100 else 3
-    for label, rows in search.by_name.items():
-        cells = {
-            f"{row.record['lr']:g}": wording.estimate(row.interval("mean"), scale=unit.scale, digits=digits)
-            for row in rows.rows
-        }
-        lines.append({"method": label, **cells, "chosen": f"{chosen[label]:g}"})
-    seeds = amount(len(tuning.tuning_seeds), "seed")
-    caption = f"The mean worker's final {unit.label} at each learning rate, averaged over {seeds}."
-    return wording.make_table(caption, lines, title="Search")
+    for contender in search.contenders:
+        for point, values in zip(contender.points, scores.by_label[contender.label], strict=True):
+            score = wording.estimate(mean_interval(values), scale=unit.scale, digits=digits)
+            choice = "yes" if point is scores.chosen[contender.label] else ""
+            lines.append({"method": contender.label, **_option_cells(search, point), "score": score, "chosen": choice})
+    caption = f"A score is the mean worker's final {unit.label}, averaged over {amount(len(values), 'seed')}."
+    return wording.make_table(caption, lines, title="Trials", shown={name: symbol(name) for name in search.names})
 
 
-def _line(results: Results, at_edge: list[str], row: Row) -> wording.Line:
-    unit, baseline = Unit.of(results), results.baseline_of(row)
+def _choice_cells(scores: Scores, contender: Contender, *, as_numbers: bool) -> Mapping[str, Cell | str]:
+    point, at_edge = scores.chosen[contender.label], scores.at_edge(contender)
+    if as_numbers:
+        return {"trials": Cell(len(contender.points)), **_option_cells(scores.search, point)}
+    return {"chosen": describe_point(point, at_edge)}
+
+
+def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False) -> Table:
+    """Return each method's final result, its gain over the first method, and each variant's gain over AL-DSGD.
+
+    With ``as_numbers``, each searched option has a column, as programs need it. Readers get one column for all.
+    """
+    search, results = scores.search, as_results(runs)
+    unit, rows, baseline = Unit.of(results), {row.label: row for row in results.rows}, results.rows[0]
     estimate, difference = (wording.estimate, wording.difference) if unit.scale == 100 else (unit.show, unit.gain)
-    mark = _EDGE_MARK * (row.label in at_edge)
-    line: dict[str, Cell | str] = {"method": row.label, "lr": Cell(row.record["lr"], lambda rate: f"{rate:g}{mark}")}
-    name, size = byte_unit(results)
-    line[name] = wording.estimate(row.interval(bytes_sent), scale=1 / size)
-    line |= {worker: estimate(row.interval(worker)) for worker in _WORKERS}
-    if baseline is not None:
-        line |= {f"gain, {worker}": difference(row.minus(baseline, worker)) for worker in _WORKERS}
-    return line
+    bytes_title, bytes_size = byte_unit(results)
+    is_wide = len(search.names) > 1  # the chosen values then need a panel of their own
 
+    def gains(row: Row, other: Row) -> dict[str, Cell]:
+        return {} if row is other else {f"gain, {worker}": difference(row.minus(other, worker)) for worker in _WORKERS}
 
-def tuned_table(tuning: Tuning, chosen: Mapping[str, float], results: Results) -> Table:
-    """Return each method's final result, and its difference to the first method."""
-    unit, at_edge = Unit.of(results), tuning.at_edge(chosen)
-    lines = wording.with_pairs(results, results.rows, partial(_line, results, at_edge))
-    sentences = [
-        f"Final {unit.label} of the mean and the worst worker, and the bytes that all workers sent in a run.",
-        describe_tuning(tuning),
-        wording.statistics(results),
-        _divergence_note(results),
-        f"A gain is a method minus {results.rows[0].label}{', in points' * (unit.scale == 100)}, paired by seed.",
-        f"{_EDGE_MARK} marks a learning rate at the edge of the grid." if at_edge else "",
+    lines: list[wording.Line] = [
+        {
+            "method": row.label,
+            **{worker: estimate(row.interval(worker)) for worker in _WORKERS},
+            bytes_title: wording.estimate(row.interval(bytes_sent), scale=1 / bytes_size),
+            **({} if is_wide else _choice_cells(scores, contender, as_numbers=as_numbers)),
+            **gains(row, baseline),
+            **(_choice_cells(scores, contender, as_numbers=as_numbers) if is_wide else {}),
+        }
+        for contender, row in zip(search.contenders, results.rows, strict=True)
     ]
-    return wording.make_table(" ".join(filter(None, sentences)), lines, title="Tuned methods", shown={"lr": "lr"})
+    lines += [
+        {"method": f"{each.label} minus {each.original}", **gains(rows[each.label], rows[each.original])}
+        for each in search.contenders
+        if each.original is not None and baseline.label not in (each.original, each.label)
+    ]
+    caption = (
+        f"Final {unit.label} of the mean and the worst worker, and gain over {baseline.label}. "
+        f"{describe_budget(search)}"
+    )
+    notes = [
+        wording.statistics(results),
+        f"Gains are paired by seed, and {bytes_title} counts all messages of a run.",
+        _divergence_note(results),
+        describe_setting(search, results),
+        f"{_EDGE_MARK} marks a value at the edge of the search." * any(map(scores.at_edge, search.contenders)),
+    ]
+    table = wording.make_table(caption, lines, title="Tuned methods")
+    return table._replace(breaks=["gain, mean", *["chosen"] * is_wide], notes=" ".join(filter(None, notes)))

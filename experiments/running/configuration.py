@@ -73,7 +73,7 @@ class RunConfig(TrainingOptions, Recordable):
     test_images: int | None = option(None, "use only this many test samples, class-balanced; none uses all")
     resample: bool = option(False, "draw the subsets of --train-images and --test-images anew for each seed")
     validation: int | None = option(
-        None, "hold out this many training samples, class-balanced, and evaluate on them instead of the test set"
+        None, "hold out this many training samples, and evaluate on them instead of the test set"
     )
     workers: int = option(8, "number of workers")
     graph: str = option(
@@ -263,21 +263,18 @@ class RunConfig(TrainingOptions, Recordable):
 
     def algorithm(self, steps_per_epoch: int) -> Algorithm:
         """Build the method on its graphs. Raises ConfigError for an invalid graph or option."""
-        made: Any = None
-        for entry, chosen in reversed(self.parts):
-            setting = Setting(
-                self.workers,
-                self.seed,
-                steps_per_epoch,
-                self.graph if self.uses_graph else None,
-                self.graphs,
-                self.graph_order,
-                self.disconnected,
-                self.epochs,
-                core=lambda core=made: core,  # type: ignore[misc]
-                rate=lambda: self.rate(steps_per_epoch),
-            )
-            made = entry.build(chosen, setting)
+        setting = Setting(
+            self.workers,
+            self.seed,
+            steps_per_epoch,
+            self.graph if self.uses_graph else None,
+            self.graphs,
+            self.graph_order,
+            self.disconnected,
+            self.epochs,
+            rate=lambda: self.rate(steps_per_epoch),
+        )
+        made = registry.build_nested(self.parts, setting)
         set_same_start(made, self.start != "different")
         return made
 

@@ -19,11 +19,9 @@ from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
 from experiments.report.external_logs import external_logs
 from experiments.report.rerun import rerun_table
-from experiments.report.tuned import tuned_table
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import is_variant
 from experiments.study.catalogue import BUNDLED
-from experiments.study.tuning import Tuning
 from figures import style
 from tests.helpers.calling import SHORT, call
 from tests.helpers.made_up_runs import write_run
@@ -163,12 +161,10 @@ def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
     search = "--lr", 0.01, 0.3, "--tuning-seeds", 7, "--seeds", 0, 1
     ended = call(run, *setting, *methods, *search, "--results", tmp_path / "one", "--width", 3.3)
     assert ended.code == 0, ended.err
-    assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "at the edge of the grid" in ended.out
+    assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "at the edge of the search" in ended.out
     (tex,) = tmp_path.glob("one/tuned_????????.tex")
     for text in (tex.read_text(), tex.with_suffix(".caption.tex").read_text()):
-        assert (
-            "(no rotation)" in text and "budget of 0.5" in text and "memory = 0" in text and text.count("digits") == 1
-        )
+        assert "(no rotation)" in text and "budget=0.5" in text and "memory=0" in text and text.count("digits") == 1
     assert r"\begin{table}" in tex.read_text() and height_in_inches(tex.with_suffix(".pdf")) <= 4.5
     table = pd.read_csv(tex.with_suffix(".csv"), comment="#", index_col="method")
     assert table["gain, mean, mean"].iloc[-1] == 0, "without memory, the variant is AL-DSGD"
@@ -184,48 +180,6 @@ def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
     expected = [best, 100 * statistics.fmean(each.final["mean_accuracy"] for each in final)]
     assert table.loc["MATCHA", ["lr", "mean, mean"]].tolist() == pytest.approx(expected)
     assert "to train" not in call(run, *setting, *methods, *search, "--results", tmp_path / "one").out
-
-
-def test_the_choice_follows_the_validation_samples_and_not_the_test_set(tmp_path):
-    config = RunConfig(method="dpsgd", epochs=4)
-    tuning = Tuning(methods={"A": config}, rates=[0.1, 0.2, 0.4], validation=9, tuning_seeds=[7], seeds=[0])
-    for lr, on_validation, on_test in ((0.1, 0.5, 0.9), (0.2, 0.6, 0.1), (0.4, float("nan"), 0.9)):
-        write_run(tmp_path, config.but(lr=lr, seed=7, validation=9), [on_validation] * 8)
-        write_run(tmp_path, config.but(lr=lr, seed=7), [on_test] * 8)
-    chosen = tuning.choose(tuning.search_results(tuning.search_runs(), tmp_path))
-    assert chosen == {"A": 0.2} and not tuning.at_edge(chosen) and tuning.at_edge({"A": 0.4}) == ["A"]
-
-
-def test_a_method_without_a_graph_is_paired_with_the_others(tmp_path):
-    methods = {"A": RunConfig(method="allreduce", epochs=4), "B": RunConfig(method="dpsgd", graph="ring", epochs=4)}
-    tuning = Tuning(methods=methods, rates=[0.1, 0.2], validation=9, tuning_seeds=[7], seeds=[0])
-    planned = tuning.final_runs(chosen := {"A": 0.1, "B": 0.2})
-    for (*_, config), accuracy in zip(planned, (0.5, 0.75), strict=True):
-        write_run(tmp_path, config, [accuracy] * 8)
-    table = tuned_table(tuning, chosen, results := tuning.final_results(planned, tmp_path))
-    line = dict(zip(*table.text[::2], strict=True))
-    assert float(line.pop("MB")) == round(results[1].run.final["logical_bytes"] / 1e6, 1)
-    assert [*line.values()] == ["B", "0.2*", "75.0", "75.0", "+25.00", "+25.00"]
-
-
-@pytest.mark.parametrize(
-    ("options", "advice"),
-    [
-        ("--methods dpsgd", "two or more methods"),
-        ("--methods dpsgd dpsgd", "two or more methods"),
-        ("--methods dpsgd dpsgd_matcha", "no base algorithm"),
-        ("--methods dpsgd matcha --lambda-n 0.1", "--lambda-n has no effect"),
-        ("--methods dpsgd matcha --lr 0.1", "two or more values"),
-        ("--methods dpsgd matcha --lr 0.1 -1", "lr"),
-        ("--methods dpsgd matcha --seeds 100", "also a seed of the search"),
-        ("--methods dpsgd matcha --epochs 1 2", "tunes only --lr"),
-        ("--methods dpsgd adpsgd", "--virtual"),
-        ("--tuning-seeds 1", "without --methods"),
-    ],
-)
-def test_a_comparison_that_makes_no_sense_is_rejected(options, advice, tmp_path):
-    ended = call(run, *options.split(), "--results", tmp_path / "runs")
-    assert ended.refused and advice in ended.err and not (tmp_path / "runs").exists()
 
 
 @pytest.mark.parametrize(("yours", "verdict"), [(0.52, "yes"), (0.58, "NO")])

@@ -52,6 +52,7 @@ included, because we could not find its complete update rule.
 #: Heading -> the names under it. A name without a module is imported from ``aldsgd``.
 SECTIONS = {
     "Training": "train extend Settings Result Trainer read_results load_model workers.saved_models.Saved ConfigError",
+    "Comparing methods": "compare Comparison Range",
     "Data": "load Data",
     "Graphs": "Topology Rotation graphs.ring graphs.line graphs.star graphs.complete graphs.exponential graphs.torus "
     "graphs.erdos_renyi graphs.geometric graphs.paper_graph graphs.paper_set graphs.matcha_graph graphs.dynamic_set "
@@ -64,6 +65,7 @@ SECTIONS = {
 #: Class -> its public methods and properties. Those of other classes are internal.
 MEMBERS = {
     "Algorithm": "step begin update",
+    "Comparison": "chosen frame trials plot to_latex save",
     "Data": "from_arrays from_dataset shape to subset held_out",
     "DecentralizedOptimizer": "step observe averaged evaluate state_dict load_state_dict",
     "Result": "final frame plot averaged_model save save_run",

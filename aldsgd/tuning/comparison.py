@@ -1,0 +1,266 @@
+"""``compare``, and the result that it shares with ``experiments.run --methods``.
+
+Tables and figures come from the packages ``experiments`` and ``figures``. They are imported only when needed, and
+within ``own_packages``, because the calling program may have modules with these names.
+"""
+
+import io
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from aldsgd.baselines import discovery
+from aldsgd.graphs import Topology, as_graphs
+from aldsgd.method.catalogue import Method
+from aldsgd.method.ranges import Range
+from aldsgd.records.runs import Run
+from aldsgd.support.as_python import scalar
+from aldsgd.support.errors import ConfigError, amount, brief
+from aldsgd.support.paths import user_path
+from aldsgd.support.shared_names import own_packages
+from aldsgd.tuning.planning import FINAL_SEEDS, TUNABLE, TUNING_SEEDS, option_names, parse_method, plan_search
+from aldsgd.tuning.search import Scores
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.figure import Figure
+    from torch import nn
+
+    from aldsgd.data.datasets import Data
+    from aldsgd.data.tasks import Loss
+    from experiments.report.cells import Table
+
+#: The width in inches of both columns of a two-column page.
+PAGE_WIDTH = 7.0
+
+
+@dataclass(frozen=True, repr=False)
+class Comparison:
+    """The result of ``compare``. Printing it shows its table, and so does a notebook. It holds no models.
+
+    Attributes:
+        scores: The outcome of the search.
+        runs: The logs of the final runs, as label -> seed -> run.
+    """
+
+    scores: Scores
+    runs: Mapping[str, Mapping[int, Run]]
+
+    @property
+    def chosen(self) -> dict[str, dict[str, Any]]:
+        """For each method, the best values of its searched options."""
+        return {label: dict(point) for label, point in self.scores.chosen.items()}
+
+    @property
+    def frame(self) -> "pd.DataFrame":
+        """The table as numbers, indexed by method. A column such as "gain, worst" has a mean, low, high and n."""
+        with own_packages():
+            from experiments.report.tuned import tuned_table
+
+            return _as_frame(tuned_table(self.scores, self.runs, as_numbers=True)).set_index("method")
+
+    @property
+    def trials(self) -> "pd.DataFrame":
+        """A row for each trial, with its options and its score on the validation samples."""
+        with own_packages():
+            from experiments.report.tuned import trials_table
+
+            return _as_frame(trials_table(self.scores))
+
+    def plot(self, width: float = PAGE_WIDTH) -> "Figure":
+        """Draw each method's test metric against the epochs, with its 95 % interval. ``width`` is in inches."""
+        with own_packages():
+            from figures import style
+
+            with style.sheet(_checked_width(width)):
+                style.lay_out(figure := self._draw())
+        return figure
+
+    def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
+        r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
+        with own_packages():
+            from experiments.report.latex_tables import to_latex, width_beside
+            from experiments.report.tuned import tuned_table
+
+            return to_latex(tuned_table(self.scores, self.runs), label, width_beside(_checked_width(width)))
+
+    def save(self, name: str | Path, width: float = PAGE_WIDTH) -> list[Path]:
+        """Write the files that the command writes, such as NAME.tex, NAME.csv and NAME.pdf, and return their paths."""
+        stem = user_path(name)
+        stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
+        with own_packages():
+            from experiments.cli.output import write_beside
+            from experiments.report.layouts import to_csv
+            from experiments.report.tuned import trials_table, tuned_table
+            from figures import style
+
+            with style.sheet(_checked_width(width)):
+                figures = style.save(self._draw(), stem)
+            texts = {
+                ".tex": self.to_latex(width, label=stem.name),
+                ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
+                ".trials.csv": to_csv(trials_table(self.scores)),
+            }
+            return write_beside(stem, figures, texts)
+
+    def __repr__(self) -> str:
+        with own_packages():
+            from experiments.report.layouts import to_markdown
+            from experiments.report.tuned import tuned_table
+
+            return to_markdown(tuned_table(self.scores, self.runs))
+
+    def _repr_html_(self) -> str:
+        from markdown_it import MarkdownIt
+
+        return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(repr(self)))
+
+    def _draw(self) -> "Figure":
+        from experiments.report.cells import Unit
+        from experiments.report.tuned import as_results, describe_budget, describe_setting
+        from figures import style
+        from figures.compare import plot_comparison
+
+        search, results = self.scores.search, as_results(self.runs)
+        subject = f"{Unit.of(results).label} during training, with {amount(len(search.seeds), 'seed')}"
+        figure = plot_comparison(results.rows, subject=subject)
+        style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, results)}"))
+        return figure
+
+
+def _as_frame(table: "Table") -> "pd.DataFrame":
+    import pandas as pd
+
+    from experiments.report.layouts import to_csv
+
+    return pd.read_csv(io.StringIO(to_csv(table)), comment="#")
+
+
+def _checked_width(width: float) -> float:
+    from figures.options import WIDTH_RANGE
+
+    if not (isinstance(scalar(width), int | float) and width in Range(*WIDTH_RANGE)):
+        raise ConfigError(f"the width must be a number of inches from {Range(*WIDTH_RANGE)}, not {brief(width)}")
+    return float(width)
+
+
+def _read_method(method: object) -> tuple[Method, dict[str, Any]]:
+    """Return the entry of one of the ``methods`` of ``compare``, and its own options."""
+    match method:
+        case (inner, Mapping() as options):
+            entry, implied = _read_method(inner)
+            return entry, implied | dict(options)
+        case str():
+            return parse_method(method)
+        case Method():
+            return method, {}
+        case type():
+            return discovery.entry_of_class(method), {}
+    raise ConfigError(
+        f"compare builds each method anew for each trial, and cannot use {brief(method)}; give its class, or a pair "
+        'such as (ALDSGD, {"core": "matcha", "p1": 0.1})'
+    )
+
+
+def _read_values(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
+    """Turn each sequence into a list of values to try. A tuple is one value if the option's default is a tuple."""
+
+    def read(name: str, value: Any) -> Any:
+        is_one_tuple = isinstance(value, tuple) and isinstance(entry.defaults.get(name), tuple)
+        is_sequence = isinstance(value := scalar(value), list | tuple | range | np.ndarray)
+        return [*map(scalar, value)] if is_sequence and not is_one_tuple else value
+
+    return {name: read(name, value) for name, value in options.items()}
+
+
+def _distribute(methods: Iterable[object], shared: Mapping[str, Any]) -> list[tuple[Method, dict[str, Any]]]:
+    """Return each method with its own options, and with those of the shared ones that it has."""
+    found, unused = [], set(shared)
+    for entry, own in map(_read_method, methods):
+        names = option_names(entry, {**shared, **own})
+        found.append((entry, _read_values(entry, {name: shared[name] for name in shared if name in names} | own)))
+        unused -= names
+    if unused:
+        raise ConfigError(f"{min(unused)} is neither a field of Settings nor an option of any of these methods")
+    return found
+
+
+def compare(
+    methods: Sequence[Any],
+    build: "Callable[[], nn.Module] | str",
+    data: "Data",
+    *,
+    graph: Topology | Sequence[Topology],
+    trials: int | None = None,
+    validation: int | None = None,
+    tuning_seeds: Sequence[int] = TUNING_SEEDS,
+    seeds: Sequence[int] = FINAL_SEEDS,
+    allow_disconnected: bool = False,
+    loss: "Loss | None" = None,
+    progress: bool = False,
+    **settings: Any,
+) -> Comparison:
+    """Tune each method with the same number of trials, retrain its best one, and return a ``Comparison``.
+
+    This gives the numbers of ``experiments.run --methods``. It stores no runs, so it does not resume.
+
+    Args:
+        methods: Classes, or names such as "dpsgd". The first is the baseline. A pair gives a method its own options, as
+            in ``(ALDSGD, {"core": "matcha", "p1": [0, 0.1]})``. One value is fixed; a list or a ``Range`` is searched.
+        build, data, loss: As in ``train``.
+        graph: The communication graph, or several that rotate. It determines the number of workers.
+        trials: The number of trials of each method, over the learning rate and every option that has a ``Range``. The
+            default is 16 if you give any range, or a list for another option than ``lr``. Otherwise only six learning
+            rates are tried. A grid that exceeds the number is sampled, like ranges: the first trial has the defaults,
+            and the others are Sobol points. AL-DSGD's coefficients range from 0 to twice their defaults, unless a
+            variant presets them, and MATCHA's budget from 0.1 to 1.
+        validation: The number of training samples on which trials are evaluated. The default is a tenth.
+        tuning_seeds: The seeds of each trial.
+        seeds: The seeds of the final runs, which train on all samples and are evaluated on the test set.
+        allow_disconnected: Accept graphs on which the workers cannot reach consensus.
+        progress: Whether to show how many runs have finished.
+        **settings: Fields of ``Settings``, and options for all methods that have them. ``lr``, ``weight_decay``,
+            ``momentum``, ``nesterov``, ``batch`` and ``warmup`` can be searched or set per method, like options.
+
+    Raises:
+        ConfigError: An argument is unknown or invalid.
+    """
+    from aldsgd.data.datasets import Data  # only here, since the command may need no torch
+    from aldsgd.training.settings import Settings
+    from aldsgd.tuning.training import Problem, train_comparison
+
+    if not isinstance(methods, list | tuple):
+        raise ConfigError(f"methods must be a list, such as [DPSGD, ALDSGD], not {brief(methods)}")
+    if not isinstance(data, Data):
+        raise ConfigError(f"data is a {type(data).__name__}; make it by load, Data.from_arrays or Data.from_dataset")
+    if "seed" in settings:
+        raise ConfigError("compare repeats its runs; give seeds=[...] in place of seed")
+    common = {name: settings[name] for name in {field.name for field in fields(Settings)} - {*TUNABLE} & {*settings}}
+    if not isinstance(common.get("split", ""), str):
+        raise ConfigError("the search holds samples out, so their indices change; give split a name, not a list")
+    named = _distribute(methods, {name: value for name, value in settings.items() if name not in common})
+    if len({entry.asynchronous for entry, _ in named}) > 1 and common.get("clock") is None:
+        raise ConfigError("an asynchronous method can be compared with the others only in virtual time; give a clock")
+    search = plan_search(
+        named,
+        Settings(**common),
+        samples=len(data.train_inputs),
+        trials=trials,
+        validation=validation,
+        tuning_seeds=tuning_seeds,
+        seeds=seeds,
+    )
+    problem = Problem(
+        entries={contender.label: entry for contender, (entry, _) in zip(search.contenders, named, strict=True)},
+        build=build,
+        data=data,
+        graphs=as_graphs(graph, allow_disconnected=True),
+        allow_disconnected=allow_disconnected,
+        loss=loss,
+        settings=common,
+    )
+    scores, runs = train_comparison(search, problem, progress=progress)
+    return Comparison(scores, search.by_method(runs))

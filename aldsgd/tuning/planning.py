@@ -1,0 +1,205 @@
+"""Turn the methods and options that a user names into a search, and reject a comparison that makes no sense."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import fields, replace
+from typing import Any
+
+from aldsgd.baselines import discovery
+from aldsgd.method.catalogue import Method, Options
+from aldsgd.method.ranges import Range
+from aldsgd.support.errors import ConfigError, brief, plain, whole
+from aldsgd.training.options import TrainingOptions
+from aldsgd.tuning.search import Contender, Search
+from aldsgd.tuning.spaces import Axis, draw_points
+
+#: The training settings that may be tuned, or differ between the methods. All others define the problem.
+TUNABLE = ("lr", "weight_decay", "momentum", "nesterov", "batch", "warmup")
+#: The default grid has the default learning rate times these factors. The default range has the same ends.
+LR_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2)
+DEFAULT_TRIALS, MAX_TRIALS = 16, 1000
+TUNING_SEEDS = (100, 101, 102)
+FINAL_SEEDS = (0, 1, 2, 3, 4)
+#: The share of the training samples that is held out by default.
+VALIDATION_SHARE = 0.1
+#: After the name of AL-DSGD or of a variant, this selects MATCHA as its base algorithm.
+ON_MATCHA = "_matcha"
+
+#: Name of an option or a tunable setting -> one value, a list of values to try, or a ``Range``.
+Given = Mapping[str, Any]
+
+
+def parse_method(name: str) -> tuple[Method, dict[str, Any]]:
+    """Return the method that a name such as "aldsgd_matcha" stands for, and the options that the name sets."""
+    entry = discovery.method(name.removesuffix(ON_MATCHA))
+    if not name.endswith(ON_MATCHA):
+        return entry, {}
+    if "core" not in entry.defaults:
+        raise ConfigError(f"{entry.label} has no base algorithm to choose; write it without {ON_MATCHA}")
+    return entry, {"core": "matcha"}
+
+
+def _parts(entry: Method, given: Given) -> list[tuple[Method, Options]]:
+    """Return a method and those that it wraps."""
+    if searched := [name for name in ("core", "inner") if isinstance(given.get(name), list | Range)]:
+        raise ConfigError(f"{searched[0]} cannot be searched; name the method once for each of its values")
+    wrapped = {name: given[name] for name in ("core", "inner") if name in given}
+    return discovery.nested_methods(entry, wrapped, None)
+
+
+def option_names(entry: Method, given: Given) -> set[str]:
+    """Return the names that may have a value for this method alone."""
+    return {*TUNABLE, *(name for part, _ in _parts(entry, given) for name in part.defaults)}
+
+
+def _declared_ranges(entry: Method, given: Given) -> dict[str, Range]:
+    return {name: axis for part, _ in reversed(_parts(entry, given)) for name, axis in part.ranges.items()}
+
+
+def _is_searched_widely(methods: Sequence[tuple[Method, Given]]) -> bool:
+    """Return whether the user asks to search more than a list of learning rates, for any method."""
+    built_in = [*discovery.METHODS["aldsgd"].ranges.items(), *discovery.METHODS["matcha"].ranges.items()]
+    for entry, given in methods:
+        if any(isinstance(value, Range if name == "lr" else list | Range) for name, value in given.items()):
+            return True
+        if any(item not in built_in and item[0] not in given for item in _declared_ranges(entry, given).items()):
+            return True
+    return False
+
+
+def _split(entry: Method, given: Given, lr: float, *, widely: bool) -> tuple[dict[str, Any], dict[str, Axis]]:
+    """Return the fixed options of a method, and its search space."""
+    rates = [lr * factor for factor in LR_FACTORS]
+    default: dict[str, Axis] = {"lr": rates}
+    if widely:
+        default = {"lr": Range(rates[0], rates[-1], log=True), **_declared_ranges(entry, given)}
+    fixed, space = dict[str, Any](), dict[str, Axis]()
+    # The options that variants share with AL-DSGD come first, so that both try the same values of them.
+    shared = discovery.METHODS["aldsgd"].ranges
+    wanted = {**default, **given}
+    for name in sorted(wanted, key=lambda name: (name != "lr", name not in shared, name)):
+        if isinstance(value := wanted[name], list | Range):
+            space[name] = value
+        else:
+            fixed[name] = value
+    return fixed, space
+
+
+def _with_distinct_values(given: Given) -> dict[str, Any]:
+    """Sort each list of numbers, without repetitions. A list of one value becomes that value."""
+    cleaned = dict(given)
+    for name, values in given.items():
+        if isinstance(values, list):
+            values = [value for i, value in enumerate(values) if value not in values[:i]]
+            if not values:
+                raise ConfigError(f"{name} has no value to try; give it one or more")
+            values = sorted(values) if all(isinstance(value, int | float) for value in values) else values
+            cleaned[name] = values if len(values) > 1 else values[0]
+    return cleaned
+
+
+def _labels(methods: Sequence[tuple[Method, Given]]) -> Iterator[str]:
+    """Yield the label of each method. One that is named twice is followed by the options that distinguish it."""
+    labels = []
+    for entry, given in methods:
+        core = given.get("core", entry.defaults.get("core", "dpsgd"))
+        labels.append(entry.label if core == "dpsgd" else f"{entry.label} on {discovery.method(core).label}")
+    for label, (_, given) in zip(labels, methods, strict=True):
+        namesakes = [other for each, (_, other) in zip(labels, methods, strict=True) if each == label]
+        own = [name for name, value in given.items() if any(other.get(name) != value for other in namesakes)]
+        fixed = [f"{name}={plain(str(given[name]))}" for name in own if not isinstance(given[name], list | Range)]
+        yield f"{label} ({', '.join(fixed or [f'{name} tuned' for name in own])})" if own else label
+
+
+def _check_effects(entry: Method, contender: Contender) -> None:
+    """Raise ConfigError for an option that no trial uses, such as a sharpness without a soft selection."""
+    unused = {*contender.fixed, *contender.space} - {*TUNABLE}
+    for point in contender.points:
+        for part, chosen in discovery.nested_methods(entry, {**contender.fixed, **point}, None):
+            unused -= chosen.used().keys()
+            unused -= {name for name, value in part.defaults.items() if contender.fixed.get(name, ...) == value}
+    if unused:
+        raise ConfigError(f"{min(unused)} has no effect on {contender.label} with its other options; leave it out")
+
+
+def _contender(label: str, entry: Method, given: Given, settings: TrainingOptions, budget: int | None) -> Contender:
+    """Return a method with its trials. Without a budget, these are a list of learning rates."""
+    assert isinstance(settings.lr, int | float)
+    fixed, space = _split(entry, given, settings.lr, widely=budget is not None)
+    holders = [settings, *(chosen for _, chosen in reversed(_parts(entry, given)))]
+    known = {field.name: (getattr(holder, field.name), field.type) for holder in holders for field in fields(holder)}
+    integers = [
+        name
+        for name, axis in space.items()
+        if isinstance(axis, Range) and known[name][1] is int and axis.low % 1 == axis.high % 1 == 0
+    ]
+    defaults = {name: known[name][0] for name in space}
+    points = draw_points(space, budget or MAX_TRIALS, defaults=defaults, integers=integers)
+    core = fixed.get("core", entry.defaults.get("core"))
+    contender = Contender(label=label, method=entry.name, core=core, fixed=fixed, space=space, points=points)
+    _check_effects(entry, contender)
+    return contender
+
+
+def _with_original(contender: Contender, contenders: Sequence[Contender]) -> Contender:
+    """Pair a variant with the first AL-DSGD that has the same base algorithm."""
+    if contender.method != "aldsgd" and contender.method in discovery.METHODS:
+        return contender
+    originals = (other for other in contenders if other.method == "aldsgd" and other.core == contender.core)
+    original = next(originals, contender)
+    return contender if original is contender else replace(contender, original=original.label)
+
+
+def _checked_seeds(seeds: Sequence[int], what: str) -> list[int]:
+    distinct = list(dict.fromkeys(whole(seed, f"each of the {what}") for seed in seeds))
+    if not distinct or not all(0 <= seed < 2**32 for seed in distinct):
+        raise ConfigError(f"the {what} must be one or more numbers from 0 to 2^32 - 1, not {brief(seeds)}")
+    return distinct
+
+
+def plan_search(
+    methods: Sequence[tuple[Method, Given]],
+    settings: TrainingOptions,
+    *,
+    samples: int,
+    trials: int | None,
+    validation: int | None,
+    tuning_seeds: Sequence[int],
+    seeds: Sequence[int],
+) -> Search:
+    """Return the search of a comparison. Raises ConfigError.
+
+    Only the learning rate is searched, unless there is a number of ``trials``, or the user asks for more for some
+    method. Every method is then searched in all of its ranges, since otherwise the comparison would favour that one.
+
+    Args:
+        methods: Each method with the options that the user gave for it. The first is the baseline.
+        settings: What all runs share.
+        samples: The number of training samples.
+        trials, validation, tuning_seeds, seeds: As in ``aldsgd.compare``.
+    """
+    methods = [(entry, _with_distinct_values(given)) for entry, given in methods]
+    for entry, given in methods:
+        if unknown := given.keys() - (known := option_names(entry, given)):
+            raise ConfigError(f"{entry.label} has no option {plain(min(unknown))}; it has: {', '.join(sorted(known))}")
+    labels = list(_labels(methods))
+    if len(labels) < 2 or max(Counter(labels).values()) > 1:
+        raise ConfigError("a comparison needs two or more methods that differ in their names or options")
+    if trials is not None and not 2 <= whole(trials, "the number of trials") <= MAX_TRIALS:
+        raise ConfigError(f"the number of trials must be from 2 to {MAX_TRIALS:,}, not {brief(trials)}")
+    budget = trials or (DEFAULT_TRIALS if _is_searched_widely(methods) else None)
+    contenders = [_contender(label, *method, settings, budget) for label, method in zip(labels, methods, strict=True)]
+    counts = {len(contender.points) for contender in contenders}
+    if counts == {1}:
+        raise ConfigError("there is nothing to tune; give the learning rate two or more values, or leave it out")
+    if budget is None and len(counts) > 1:
+        raise ConfigError("every method needs equally many learning rates to try, unless you set the number of trials")
+    tuning_seeds, seeds = _checked_seeds(tuning_seeds, "tuning seeds"), _checked_seeds(seeds, "seeds")
+    if shared := sorted({*tuning_seeds} & {*seeds}):
+        raise ConfigError(f"seed {shared[0]} is also a seed of the search; give other seeds or other tuning seeds")
+    return Search(
+        contenders=[_with_original(contender, contenders) for contender in contenders],
+        validation=max(1, round(VALIDATION_SHARE * samples)) if validation is None else validation,
+        tuning_seeds=tuning_seeds,
+        seeds=seeds,
+    )

@@ -1,0 +1,269 @@
+"""Tuned comparisons: the search, the table, and that ``compare`` and ``experiments.run --methods`` agree."""
+
+import pickle
+import re
+import shutil
+import subprocess
+import sys
+import weakref
+from pathlib import Path
+from typing import Annotated
+
+import numpy as np
+import pandas as pd
+import pytest
+from torch import nn
+
+from aldsgd import ALDSGD, DPSGD, MATCHA, Comparison, ConfigError, Range, compare, load, train
+from aldsgd.graphs import ring
+from aldsgd.records.store import RunStore
+from aldsgd.training.options import TrainingOptions
+from aldsgd.tuning.planning import parse_method, plan_search
+from aldsgd.tuning.search import Scores
+from aldsgd.tuning.spaces import draw_points
+from baselines.discovery import entry_of_class
+from experiments import run
+from experiments.running.configuration import RunConfig
+from tests.helpers.calling import call
+from tests.helpers.made_up_runs import write_run
+from tests.test_readme import listing
+
+ROOT = Path(__file__).parents[2]
+SMALL = dict(graph=ring(4), epochs=1, tuning_seeds=[7], seeds=[0, 1])
+
+
+class Cooled(ALDSGD):
+    def __init__(self, core, temperature: Annotated[float, Range(0.01, 1, log=True)] = 0.1, **others):
+        super().__init__(core, **others)
+
+
+def planned(*methods, trials=None, tuning_seeds=(7,), seeds=(0,)):
+    """Plan a search of names or classes, each of which may be paired with its options."""
+    pairs = [method if isinstance(method, tuple) else (method, {}) for method in methods]
+    named = [(parse_method(each)[0] if isinstance(each, str) else entry_of_class(each), own) for each, own in pairs]
+    return plan_search(
+        named, TrainingOptions(), samples=90, trials=trials, validation=None, tuning_seeds=tuning_seeds, seeds=seeds
+    )
+
+
+@pytest.fixture(scope="module")
+def digits():
+    return load("digits").subset(160, 60)
+
+
+def test_a_grid_within_the_budget_is_tried_whole():
+    points = draw_points({"a": [1, 2], "b": ["x", "y"]}, 4, defaults={})
+    assert [(*point.values(),) for point in points] == [(1, "x"), (1, "y"), (2, "x"), (2, "y")]
+
+
+@pytest.mark.parametrize("budget", [2, 7, 16, 26])
+def test_a_larger_space_gets_exactly_the_budget_and_a_larger_budget_keeps_its_trials(budget):
+    for space in ({name: [1, 2, 3] for name in "abc"}, {"a": Range(1e-4, 10, log=True), "b": [1, 2], "c": Range(1, 9)}):
+        points, more = (
+            draw_points(space, count, defaults=dict.fromkeys(space, 1), integers=["c"]) for count in (budget, 26)
+        )
+        assert len({(*point.values(),) for point in points}) == budget and points == more[:budget]
+        assert points[0] == dict.fromkeys(space, 1)
+        assert all(point[name] in axis and type(point["c"]) is int for point in points for name, axis in space.items())
+
+
+def test_a_logarithmic_range_is_covered_evenly():
+    points = draw_points({"a": Range(1, 2**16, log=True)}, 16, defaults={"a": 1})
+    assert np.log2(sorted(point["a"] for point in points)) == pytest.approx(range(16), abs=0.01)
+
+
+@pytest.mark.parametrize("limits", [(1, 1), (2, 1), (0, np.inf), ("0", "1")])
+def test_a_range_that_makes_no_sense_is_rejected(limits):
+    with pytest.raises(ConfigError, match="two finite numbers"):
+        Range(*limits)
+
+
+def test_only_the_learning_rate_is_searched_unless_more_is_asked_for():
+    for contender in planned("dpsgd", "matcha", ("aldsgd", {"p1": 0.1})).contenders:
+        assert contender.points == [{"lr": lr} for lr in (0.025, 0.05, 0.1, 0.2, 0.4, 0.8)]
+
+
+@pytest.mark.parametrize(
+    ("last", "trials"),
+    [(Cooled, None), (("aldsgd", {"period": [1, 2]}), None), (("single", {"momentum": [0, 0.9]}), None), ("single", 5)],
+)
+def test_searching_more_for_one_method_gives_all_their_ranges_and_the_same_budget(last, trials):
+    dpsgd, matcha, aldsgd, _ = contenders = planned("dpsgd", "matcha", "aldsgd", last, trials=trials).contenders
+    assert {len(contender.points) for contender in contenders} == {trials or 16}
+    assert [[*each.space] for each in (dpsgd, matcha, aldsgd)] == [["lr"], ["lr", "budget"], "lr c1 c2 p1 p2".split()]
+    assert aldsgd.points[0] == dict(lr=0.4, c1=0.3, c2=0.1, p1=0.2, p2=0.2)
+
+
+def test_a_variant_tries_the_values_of_al_dsgd_and_may_have_its_own():
+    aldsgd, variant = planned("aldsgd", Cooled).contenders
+    assert [{name: point[name] for name in aldsgd.space} for point in variant.points] == aldsgd.points
+    aldsgd, variant = planned(("aldsgd", {"p1": 0.3}), (Cooled, {"p1": Range(0.5, 0.7)})).contenders
+    assert aldsgd.fixed == {"p1": 0.3} and all(0.5 <= point["p1"] <= 0.7 for point in variant.points)
+
+
+@pytest.mark.parametrize(("higher_is_better", "best"), [(True, [0.2, 0.1]), (False, [0.1, 0.4])])
+def test_the_best_mean_over_the_seeds_is_chosen_and_a_diverged_trial_never(higher_is_better, best):
+    rates = {"lr": [0.1, 0.2, 0.4]}
+    search = planned(("dpsgd", rates), ("aldsgd", rates), tuning_seeds=(7, 8))
+    by_seed = [-1, -3, 9, 5, 4, 3], [-9, -4, np.nan, 5, 6, 3]
+    scores = Scores(search, [*by_seed[0], *by_seed[1]], "r2", higher_is_better)
+    assert [point["lr"] for point in scores.chosen.values()] == best
+    assert [bool(scores.at_edge(each)) for each in search.contenders] == [lr != 0.2 for lr in best]
+
+
+def made_up_comparison(folder, trials):
+    """All-reduce, which has no graph, AL-DSGD and a variant, with final accuracies of 50, 62.5 and 75 %."""
+    variant = Cooled, {} if trials else {"temperature": 0.1}
+    search = planned("allreduce", "aldsgd", variant, trials=trials, seeds=(0, 1))
+    scores, runs = Scores(search, range(len(search.jobs())), "accuracy", True), []
+    for job in search.final_jobs(scores.chosen):
+        place = search.contenders.index(job.contender)
+        config = RunConfig(method=("allreduce", "aldsgd", "dpsgd")[place], graph="ring", epochs=4, seed=job.seed)
+        write_run(folder, config, [0.5 + place / 8] * 8)
+        runs.append(RunStore(folder).load(config.record()))
+    return Comparison(scores, search.by_method(runs))
+
+
+def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(tmp_path):
+    comparison = made_up_comparison(tmp_path, trials=4)
+    frame = comparison.frame
+    gains = frame["gain, worst, mean"].dropna().to_dict()
+    assert gains == {"AL-DSGD": 12.5, "Cooled": 25, "Cooled minus AL-DSGD": 12.5}
+    assert frame.loc["Cooled", [*comparison.chosen["Cooled"]]].to_dict() == comparison.chosen["Cooled"]
+    assert comparison.trials.query("chosen == 'yes'").index.tolist() == [3, 7, 11]
+    for text in (repr(comparison), comparison._repr_html_(), comparison.to_latex()):
+        assert "best of 4 trials" in text and "Cooled: temperature from 0.01 to 1 (log scale)." in text
+        assert f"temperature={comparison.chosen['Cooled']['temperature']}" in text
+    assert comparison.plot()._repr_png_().startswith(b"\x89PNG")
+    assert repr(pickle.loads(pickle.dumps(comparison))) == repr(comparison)
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
+@pytest.mark.parametrize(("trials", "panels"), [(None, 2), (16, 3)])
+def test_the_table_fits_one_column_without_narrow_gaps(trials, panels, tmp_path):
+    table = made_up_comparison(tmp_path, trials).to_latex(3.15)
+    assert re.findall(r"tabcolsep\}\{(.*)pt", table) == ["4"] * panels
+    assert len(re.search(r"\\caption\{(.*)\}", table)[1]) < 160
+    preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}\begin{document}"
+    (tmp_path / "paper.tex").write_text(preamble + table + r"\end{document}")
+    log = subprocess.check_output(["pdflatex", "-halt-on-error", "paper.tex"], cwd=tmp_path, text=True)
+    assert re.findall(r"Overfull.*|Float too large.*", log) == []
+
+
+def test_a_comparison_is_its_calls_of_train_and_keeps_no_models(digits):
+    alive, most_alive = weakref.WeakSet(), []
+
+    def build():
+        alive.add(model := nn.Sequential(nn.Flatten(), nn.Linear(64, 10)))
+        most_alive.append(len(alive))
+        return model
+
+    own = {"p1": np.array([0.0, 0.3]), "c1": 0.1, "c2": 0.1, "p2": 0.2, "momentum": 0.5}
+    comparison = compare([DPSGD, (ALDSGD, own)], build, digits, lr=(0.01, 0.3), **SMALL)
+    assert not alive and max(most_alive) < 2 * 4
+    assert "the grid of D-PSGD has only 2" in repr(comparison)
+
+    def accuracy(data, seed, lr, p1):
+        method = ALDSGD(DPSGD(ring(4)), p1=p1, c1=0.1)
+        return 100 * train(method, build, data, epochs=1, lr=lr, momentum=0.5, seed=seed).final["mean_accuracy"]
+
+    tried = {(lr, p1): accuracy(digits.held_out(16), 7, lr, p1) for lr in (0.01, 0.3) for p1 in (0.0, 0.3)}
+    assert comparison.trials["score, mean"][2:].tolist() == pytest.approx([*tried.values()])
+    best = max(tried, key=tried.get)
+    assert comparison.chosen["AL-DSGD"] == dict(zip(("lr", "p1"), best, strict=True))
+    final = np.mean([accuracy(digits, seed, *best) for seed in (0, 1)])
+    assert comparison.frame.loc["AL-DSGD", "mean, mean"] == pytest.approx(final)
+
+
+@pytest.mark.parametrize(
+    ("methods", "options", "advice"),
+    [
+        (DPSGD, {}, "must be a list"),
+        ([DPSGD, DPSGD(ring(4))], {}, "give its class"),
+        ([DPSGD, nn.Linear], {}, "no default|not a method"),
+        ([DPSGD, (MATCHA, {"p1": 0.1})], {}, "MATCHA has no option p1"),
+        ([DPSGD, MATCHA], {"p1": 0.1}, "p1 is neither"),
+        ([DPSGD, (ALDSGD, {"sharpness": [1, 2]})], {}, "sharpness has no effect"),
+        ([DPSGD, (ALDSGD, {"core": ["dpsgd", "matcha"]})], {}, "cannot be searched"),
+        ([DPSGD, (ALDSGD, {"p1": [0.1, -1]})], {}, "p1 = -1"),
+        ([DPSGD, (ALDSGD, {"lr": [0.1, 0.2]})], {}, "equally many"),
+        ([DPSGD, ALDSGD], {"lr": []}, "no value"),
+        ([DPSGD, ALDSGD], {"trials": 10**6}, "from 2 to 1,000"),
+        ([DPSGD, ALDSGD], {"seed": 1}, "seeds="),
+        ([DPSGD, ALDSGD], {"split": [range(40)] * 4}, "give split a name"),
+        ([DPSGD, "adpsgd"], {}, "virtual time"),
+    ],
+)
+def test_compare_rejects_what_makes_no_sense_before_it_trains(methods, options, advice, digits):
+    with pytest.raises(ConfigError, match=advice):
+        compare(methods, lambda: pytest.fail("it trains"), digits, **SMALL, **options)
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("--methods dpsgd", "two or more methods"),
+        ("--methods dpsgd dpsgd", "two or more methods"),
+        ("--methods dpsgd dpsgd_matcha", "no base algorithm"),
+        ("--methods dpsgd matcha --lambda-n 0.1", "--lambda-n has no effect"),
+        ("--methods dpsgd matcha --lambda-n 0..0.3", "--lambda-n has no effect"),
+        ("--methods dpsgd matcha --lr 0.1", "two or more values"),
+        ("--methods dpsgd matcha --lr 0.1 -1", "lr"),
+        ("--methods dpsgd matcha --lr 0..1:log", "must begin above 0"),
+        ("--methods dpsgd matcha --seeds 100", "also a seed of the search"),
+        ("--methods dpsgd matcha --epochs 1 2", "is not tuned"),
+        ("--methods dpsgd matcha epochs=1", "MATCHA has no option epochs"),
+        ("--methods dpsgd matcha budget=a..b", "is no range"),
+        ("--methods dpsgd matcha momentum=0.9 --optimizer adam", "--momentum has no effect"),
+        ("--methods lambda-n=0.1 dpsgd aldsgd", "must follow its method"),
+        ("--methods dpsgd aldsgd p1=0, 0.1", "without spaces"),
+        ("--methods dpsgd aldsgd p1=0 lambda-n=0.1", "once"),
+        ("--methods dpsgd aldsgd --sharpness 3", "sharpness has no effect"),
+        ("--methods dpsgd adpsgd", "--virtual"),
+        ("--tuning-seeds 1", "without --methods"),
+        ("--trials 4", "without --methods"),
+    ],
+)
+def test_the_command_rejects_what_makes_no_sense(options, advice, tmp_path):
+    ended = call(run, *options.split(), "--results", tmp_path / "runs")
+    assert ended.refused and advice in ended.err and not (tmp_path / "runs").exists()
+
+
+@pytest.mark.long
+def test_the_guide_gives_the_same_numbers_in_python_and_on_the_command_line(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    Path("softmax.py").write_text(program := listing("softmax"))
+    assert len(program.splitlines()) <= 25
+    shorter = "trials=3, epochs=1, tuning_seeds=[100], seeds=[0, 1], graph="
+    exec(program.replace("graph=", shorter), {"__name__": "__main__"})  # like a cell, it has no source file
+
+    guide = (ROOT / "docs/library.md").read_text(encoding="utf-8")
+    options = re.search(r"experiments\.run (--methods .*softmax:Softmax.*)", guide)[1].replace("docs.examples.", "")
+    options += " --width 3.15"
+    ended = call(run, *options.split(), *"--trials 3 --epochs 1 --tuning-seeds 100 --seeds 0 1 --jobs 1".split())
+    assert ended.code == 0, ended.err
+    (tex,) = tmp_path.glob("my_figures/tuned_????????.tex")
+    assert tex.read_text().replace(tex.stem, "softmax") == Path("softmax.tex").read_text()
+    for suffix in (".csv", ".trials.csv"):
+        assert tex.with_suffix(suffix).read_text() == Path(f"softmax{suffix}").read_text()
+    assert pd.read_csv("softmax.trials.csv", comment="#").groupby("method")["score, mean"].nunique().min() > 1
+    del sys.modules["softmax"]
+
+
+@pytest.mark.long
+def test_each_method_of_the_command_has_its_own_values(tmp_path):
+    methods = "aldsgd lambda-n=0.05 aldsgd_matcha budget=0.5,1 momentum=0.5 nesterov=true"
+    options = "--w-n 0.2 --w-tau 0 --lambda-n 0.1 --lambda-tau 0..0.1 --lr 0.1 --trials 2 --tuning-seeds 7 --seeds 0"
+    small = "--epochs 1 --train-images 100 --jobs 1 --results"
+    ended = call(run, "--methods", *f"{methods} {options} {small}".split(), tmp_path)
+    assert ended.code == 0, ended.err
+    names = "core", "budget", "c1", "p1", "p2", "momentum", "nesterov"
+    trials = [each.config for each in RunStore(tmp_path).runs() if each.config.get("validation")]
+    assert {tuple(map(config.get, names)) for config in trials} == {
+        ("dpsgd", None, 0.2, 0.05, 0.05, None, None),
+        ("dpsgd", None, 0.2, 0.05, 0.075, None, None),
+        ("matcha", 0.5, 0.2, 0.1, 0.05, 0.5, True),
+        ("matcha", 1.0, 0.2, 0.1, 0.05, 0.5, True),
+    }
