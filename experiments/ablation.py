@@ -20,7 +20,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.ablation import ablation_table
+from experiments.report.paper.ablation import ablation_answer, ablation_table
 from experiments.shared.comparisons import ROTATING
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial
@@ -62,6 +62,8 @@ STUDY = Study(
     trials=trials,
     seeds=MID_SEEDS,
     table=ablation_table,
+    verdicts=ablation_answer,
+    verdict_preset="mid",
     figures=["figures.paper.ablation"],
 )
 

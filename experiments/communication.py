@@ -22,6 +22,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
+from experiments.report.paper.answers import bytes_answer
 from experiments.report.paper.communication import communication_table
 from experiments.shared.comparisons import four_methods
 from experiments.shared.scales import CIFAR10, MID_SEEDS
@@ -39,6 +40,7 @@ STUDY = Study(
     trials=trials,
     seeds=MID_SEEDS,
     table=communication_table,
+    verdicts=bytes_answer,
     figures=["figures.paper.communication"],
     full_size_first=True,
 )

@@ -22,6 +22,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
+from experiments.report.paper.answers import speed_answer
 from experiments.report.paper.convergence import convergence_table
 from experiments.shared.comparisons import four_methods
 from experiments.shared.scales import CIFAR10, MID_SEEDS
@@ -39,6 +40,7 @@ STUDY = Study(
     trials=trials,
     seeds=MID_SEEDS,
     table=convergence_table,
+    verdicts=speed_answer,
     figures=["figures.paper.convergence"],
     full_size_first=True,
 )

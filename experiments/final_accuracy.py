@@ -19,13 +19,15 @@ preset paper, are in docs/preregistration.md.
 
 import sys
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.rules import sparse_graph_verdicts
+from experiments.report.paper.answers import answers, verdicts_of_seed_0
+from experiments.report.paper.rules import SPARSE_GRAPH
 from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
 from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
@@ -54,7 +56,8 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=workers_table,
-    verdicts=sparse_graph_verdicts,
+    verdicts=partial(answers, SPARSE_GRAPH),
+    verdicts_by_seed=partial(verdicts_of_seed_0, SPARSE_GRAPH),
     figures=["figures.paper.final_accuracy"],
     full_size_first=True,
 )

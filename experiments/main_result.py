@@ -10,10 +10,10 @@ worst worker and by 2.1 points for the output model. This script compares three 
 
 The paper's actual baseline is unknown, so this pairing is our conjecture. A second block compares
 the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. Preset
-paper adds the corrected baseline, which uses every edge of graph A. The verdicts use that preset:
-first seed 0, and then seeds 1 to 4. Their rules are in docs/preregistration.md.
+paper adds the corrected baseline, which uses every edge of graph A. The answers below the table
+apply the rules of docs/preregistration.md to all recorded seeds of that preset.
 
-    python -m experiments.main_result                 table, figure and verdicts from results/
+    python -m experiments.main_result                 table, figure and answers from results/
     python -m experiments.main_result --data DIR      first train what is missing
     python -m experiments.main_result --lambda-n 0.1  try another coefficient
 
@@ -29,7 +29,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.further_seeds import main_verdicts
+from experiments.report.paper.answers import main_answers, main_verdicts_by_seed
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, main_result_table
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, MID_SEEDS
@@ -55,7 +55,8 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=main_result_table,
-    verdicts=main_verdicts,
+    verdicts=main_answers,
+    verdicts_by_seed=main_verdicts_by_seed,
     figures=["figures.paper.main_result"],
 )
 

@@ -18,13 +18,15 @@ reported range of gains, are in docs/preregistration.md.
 
 import sys
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.rules import range_verdicts
+from experiments.report.paper.answers import answers, verdicts_of_seed_0
+from experiments.report.paper.rules import RANGE_OF_GAINS
 from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
 from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS
@@ -52,7 +54,8 @@ STUDY = Study(
     trials=trials,
     seeds=MID_SEEDS,
     table=sparsity_table,
-    verdicts=range_verdicts,
+    verdicts=partial(answers, RANGE_OF_GAINS),
+    verdicts_by_seed=partial(verdicts_of_seed_0, RANGE_OF_GAINS),
     figures=["figures.paper.sparsity"],
     full_size_first=True,
 )

@@ -3,7 +3,7 @@
 import hashlib
 import re
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from importlib import import_module
@@ -41,12 +41,6 @@ class Destination:
     wide: bool | None = None
     width: float = PAGE_WIDTH
     pending: list[Callable[[], list[Path]]] = field(default_factory=list)
-
-
-def print_paragraphs(paragraphs: Iterable[str]) -> None:
-    """Print each paragraph and a blank line."""
-    for paragraph in paragraphs:
-        print(f"{wrapped(paragraph)}\n")
 
 
 def file_stem(name: str, results: Results) -> str:

@@ -1,4 +1,4 @@
-"""Print what a study's command has found: its verdicts, its tables, and the effect of what the user changed."""
+"""Print what a study's command has found: its tables, its answers, and the effect of what the user changed."""
 
 from argparse import Namespace
 from collections.abc import Sequence
@@ -63,16 +63,18 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
     if request.preset == "long" and request.options.results:
         _list_long_runs(request)
     print()
-    print_verdicts(request)
     requests = [
         request if preset == request.preset else replace(request, preset=preset) for preset in request.shown_presets
     ]
     tables = [(each, each.study) for each in requests] + [(request, study) for study in request.studies[1:]]
     destination = _destination(request.options, writes=not only_tables)
+    judged = next((each for each in requests if each.preset == request.study.verdict_preset), requests[-1])
     for index, (each, study) in enumerate(tables):
         if index:
             print()
         _show_study(each, study, destination)
+        if each is judged and study is request.study:
+            _print_answers(each)
         if not only_tables:
             _print_missing_runs(each, study)
     if request.action is Action.TRAIN and request.preset != "smoke":
@@ -111,13 +113,16 @@ def _print_missing_runs(request: Request, study: Study) -> None:
         print(f"  {request.training_command(request.changes.flags())}")
 
 
-def print_verdicts(request: Request) -> None:
+def _print_answers(request: Request) -> None:
+    """Print the answers below the table of a request, from all recorded seeds of the preset that they are made for."""
     study, preset = request.study, request.study.verdict_preset
-    if not study.verdicts or request.is_changed or preset not in study.seeds:
+    if not study.verdicts or request.is_changed or preset not in study.seeds or request.preset == "smoke":
         return
-    judged = study.load(request.options.results or default_folder([study], preset), preset)
-    if preset in request.shown_presets:
-        output.print_paragraphs(study.verdicts(judged))
-    elif judged.has_runs and request.preset != "smoke":
-        notice = f"The verdicts use only preset {preset}. The table below shows preset {request.preset}."
-        output.print_paragraphs([*study.verdicts(judged), notice])
+    if preset == request.preset:
+        judged, notice = study.load_planned(replace(request, seeds=None).folders[study.output], preset), []
+    else:
+        judged = study.load(request.options.results or default_folder([study], preset), preset)
+        notice = [f"The answers below use only preset {preset}, and not preset {request.preset}."]
+    if (judged.has_runs or not notice) and (answers := study.verdicts(judged)):
+        by_seed = study.verdicts_by_seed(judged) if request.options.details and study.verdicts_by_seed else []
+        print(*(f"\n{wrapped(paragraph)}" for paragraph in (*notice, *answers, *by_seed)), sep="\n")

@@ -11,12 +11,14 @@ from markdown_it import MarkdownIt
 from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
+from aldsgd.support.errors import amount
 from experiments.report.cells import WORKER_COLUMNS, is_heading
 from experiments.report.claim_verdicts import finding
 from experiments.report.escaping import printable
 from experiments.report.layouts import join_tables, numbered_title
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
+from experiments.report.paper.wording import signed
 from experiments.shared.forked import run_all
 from experiments.shared.outputs import write_output
 from experiments.study.changed import changed_experiments
@@ -45,7 +47,7 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         lstrip_blocks=True,
     )
     environment.globals.update(is_heading=is_heading, numbered_title=numbered_title, announced=ANNOUNCED)
-    environment.globals.update(worker_columns=WORKER_COLUMNS)
+    environment.globals.update(worker_columns=WORKER_COLUMNS, signed=signed, amount=amount)
     runs = FullSizeRuns.load(results) if is_ours else None
     return environment.get_template("index.html.jinja").render(
         folder=printable(results.resolve().name),

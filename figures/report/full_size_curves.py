@@ -1,20 +1,21 @@
 """Accuracy of the runs with the paper's network against epochs and bytes."""
 
+import pandas as pd
 from matplotlib.artist import Artist
 from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
 from experiments.report.paper.communication import target_accuracy
 from experiments.report.paper.convergence import mean_accuracy
-from experiments.report.paper.full_size import SETTING
-from experiments.report.paper.full_size_curves import Levels, describe_targets, require_levels
+from experiments.report.paper.full_size_curves import Levels, describe_levels, require_levels
 from figures import source_data, style
 from figures.common import figure
 from figures.paper.common import ACCURACY, finish_panels, line_style, record_curve
 
 SUBJECT = (
-    "The mean test accuracy of 8 workers against epochs (top) and against the bytes that they have sent in total "
-    "(bottom); the 53.8 % graphs have fewer edges than the 100 % graphs. The baseline follows the D-PSGD schedule of "
+    "The mean test accuracy of 8 workers, averaged over the seeds, against epochs (top) and against the bytes that "
+    "they have sent in total (bottom); the 53.8 % graphs have fewer edges than the 100 % graphs. "
+    "The baseline follows the D-PSGD schedule of "
     "the authors' code, and the control is AL-DSGD without its leaders. The learning rate drops at epochs 100 and 150."
 )
 
@@ -27,7 +28,8 @@ def draw(levels: Levels) -> Figure:
         target = 100 * target_accuracy(rows[0])
         for axes, column, unit in ((by_epoch, "epoch", 1), (by_bytes, "logical_bytes", 1e9)):
             for index, row in enumerate(rows):
-                curve = row.runs[0].curve
+                curves = [run.curve[["epoch", "logical_bytes", "mean_accuracy"]] for run in row.runs.values()]
+                curve = pd.concat(curves).groupby("epoch", as_index=False).mean()
                 look = line_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
                 (line,) = axes.plot(
                     curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=wording.name_of(row)
@@ -41,5 +43,5 @@ def draw(levels: Levels) -> Figure:
         style.epoch_axis(by_epoch)
         by_bytes.set(xlabel="sent (GB)", xscale="log")
     style.key(drawing, [*handles.values(), target_line], columns=4, handlelength=3)
-    style.caption(drawing, f"{SUBJECT} {describe_targets(levels)} {SETTING}")
+    style.caption(drawing, f"{SUBJECT} {describe_levels(levels)}")
     return finish_panels(drawing)

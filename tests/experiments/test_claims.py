@@ -132,10 +132,10 @@ def test_numbers_by_hand(tmp_path):
 @pytest.mark.parametrize(
     "al_dsgd, control, verdict",
     [
-        (0.918, 0.918, "The gain matches under the baseline that we infer; it comes from reconnecting the workers."),
-        (0.918, 0.870, "The gain matches under the baseline that we infer; it comes from the leaders."),
-        (0.890, 0.878, "The gain partly matches under the baseline that we infer."),
-        (0.865, 0.865, "The gain does not match under the baseline that we infer."),
+        (0.918, 0.918, "Reproduces under the baseline that we infer, and comes from reconnecting the workers."),
+        (0.918, 0.870, "Reproduces under the baseline that we infer, and comes from the leaders."),
+        (0.890, 0.878, "Partly reproduces under the baseline that we infer."),
+        (0.865, 0.865, "Does not reproduce under the baseline that we infer."),
     ],
 )
 def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):
@@ -146,7 +146,7 @@ def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tm
         with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
             writer.append([{"epoch": 200, "step": 78200, **accuracies}])
             writer.finish()
-    assert earlier_verdicts == ["Not measured.", "Not measured.", verdict.partition(";")[0].rstrip(".") + "."]
+    assert earlier_verdicts == ["Not measured.", "Not measured.", verdict.partition(",")[0].rstrip(".") + "."]
     found = verdicts(tmp_path)
     assert found["C1"][0] == found["C2"][0] == verdict
     assert "+2.00" in found["C1"][1] and f"{100 * (al_dsgd - 0.86):+.2f}" in found["C2"][1]

@@ -147,7 +147,7 @@ def test_the_questions_runs_and_predictions_are_the_preregistered_ones():
         assert round(fitted_accuracy(size), 1) == predicted
 
 
-def test_another_seed_decides_nothing(tmp_path):
+def test_a_seed_without_its_pair_decides_nothing(tmp_path):
     record(tmp_path, {})
     write_run(tmp_path, CONFIGS[KEYS[1]].but(seed=1), [0.93] * 8)
     assert printed_verdicts(tmp_path)["corrected"] == "No verdict yet"

@@ -2,16 +2,17 @@
 
 import re
 from pathlib import Path
+from statistics import fmean
 
 import pandas as pd
 import pytest
 
 import paper_tables
-from aldsgd.records.listings import MissingRuns
 from aldsgd.records.store import RunStore
-from experiments import final_accuracy, main_result
+from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.claim_verdicts import verdict_table
 from experiments.report.named import Numbers
+from experiments.report.paper.main_seeds import FURTHER_SEEDS
 from figures.report import full_size_curves
 
 pytestmark = pytest.mark.long
@@ -95,47 +96,69 @@ def test_a_missing_run_has_no_row_and_gives_no_verdict(tmp_path):
     assert {judged(claim, tmp_path)[0] for claim in ("C3", "C6", "C7", "C8")} == {"Not measured."}
 
 
-def test_other_seeds_are_not_used(tmp_path):
-    record(tmp_path, seed=1)
-    with pytest.raises(MissingRuns, match="need seed 0"):
-        table_lines(tmp_path)
+def test_speed_and_bytes_use_every_seed(tmp_path):
+    """With seed 0 alone, the leaders would be faster, and AL-DSGD would save bytes."""
+    record(tmp_path, al_dsgd=(54, 78, 80, 80))
+    record(tmp_path, seed=1, al_dsgd=(40, 70, 70, 80))
+    outcome, evidence, setting = judged("C7", tmp_path)
+    assert outcome.startswith("No speed-up") and re.findall(r"[\d.]+(?= %)", evidence) == ["69.0", "70.0"]
+    assert "2 seeds" in setting and judged("C6", tmp_path)[0] == "No saving."
+    assert table_lines(tmp_path)[1][2:4] == ["2", "69.0"] and table_lines(tmp_path)[1][-2:] == ["150", "150"]
+    for script, claim in ((convergence, "C7"), (communication, "C6")):
+        answer = script.STUDY.verdicts(script.STUDY.load(tmp_path, "paper"))[0]
+        assert answer.endswith("? " + " ".join(judged(claim, tmp_path)[:2]))
+
+
+def committed_logs(key):
+    """Return the log of each recorded seed, read with pandas alone."""
+    keys = [CONFIGS[key].but(seed=seed).key for seed in (0, *FURTHER_SEEDS)] if key in CONFIGS else [key]
+    return [pd.read_csv(path) for each in keys for path in (RESULTS / "runs").glob(f"*-{each}.csv")]
+
+
+def by_seed(key):
+    """Return each seed's rows that summarize all workers."""
+    return [log.query("worker.isna()").set_index("epoch").select_dtypes("number") for log in committed_logs(key)]
 
 
 def committed_curves(keys=KEYS):
-    """Return name -> the rows that summarize all workers, read with pandas alone."""
-    paths = {name: path for name, key in keys.items() for path in (RESULTS / "runs").glob(f"*-{key}.csv")}
-    return {name: pd.read_csv(path).query("worker.isna()").set_index("epoch") for name, path in paths.items()}
+    """Return name -> the mean curve over the seeds."""
+    return {name: pd.concat(by_seed(key)).groupby("epoch").mean() for name, key in keys.items()}
 
 
 def test_the_table_agrees_with_the_committed_logs():
     expected = []
     for name, curve in committed_curves().items():
-        accuracy, sent = curve["mean_accuracy"], curve["logical_bytes"] / 1e9
         if name.endswith("baseline"):
-            target = 0.95 * accuracy[200]
+            target = 0.95 * curve["mean_accuracy"][200]
+        seeds = by_seed(KEYS[name])
         # The report says that every run stays above its target from the first evaluation after epoch 100.
-        assert accuracy[accuracy < target].index.max() == 100
+        assert all(each["mean_accuracy"].loc[105:].min() >= target > each["mean_accuracy"][100] for each in seeds)
         averages = [f"{100 * curve[f'{worker}_accuracy'].mean():.1f}" for worker in ("mean", "worst", "averaged")]
-        (path,) = (RESULTS / "runs").glob(f"*-{KEYS[name]}.csv")
-        loss = pd.read_csv(path).query("worker >= 0")["train_loss"].mean()
-        expected.append([*averages, f"{loss:.3f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
+        loss = pd.concat(committed_logs(KEYS[name])).query("worker >= 0")["train_loss"].mean()
+        first = fmean(each["logical_bytes"][each["mean_accuracy"] >= target].min() for each in seeds)
+        sent = [f"{each / 1e9:.0f}" for each in (first, curve["logical_bytes"][105])]
+        expected.append([str(len(seeds)), *averages, f"{loss:.3f}", *sent])
     assert [line[2:] for line in table_lines(RESULTS)] == expected
 
 
-def test_the_late_gain_is_an_average_over_the_last_ten_evaluations():
-    curves = committed_curves()
+def test_the_late_gain_and_the_leads_are_averages_over_evaluations():
+    curves, numbers = committed_curves(), Numbers(RESULTS)
     gains = 100 * (curves["al_dsgd"] - curves["control"]).loc[list(range(155, 201, 5)), "worst_accuracy"]
-    assert Numbers(RESULTS).text("late gain over the control") == f"{gains.mean():+.2f}"
+    assert numbers.text("late gain over the control").startswith(f"{gains.mean():+z.2f} ± ")
+    pairs = zip(by_seed(KEYS["al_dsgd"]), by_seed(KEYS["baseline"]), strict=True)
+    leads = [100 * (ours - baseline)["mean_accuracy"] for ours, baseline in pairs]
+    for name, last in (("leads", 200), ("early leads", 100)):
+        assert re.findall(r"[+-][\d.]+", numbers.text(name)) == [f"{each.loc[:last].mean():+z.2f}" for each in leads]
 
 
 def test_the_reports_statements_on_speed_and_bytes_hold():
     curves = committed_curves()
     for ours, base in (("al_dsgd", "baseline"), ("sparse_al_dsgd", "sparse_baseline"), ("on_matcha", "matcha")):
-        difference = curves[ours] - curves[base]
-        lead = difference["mean_accuracy"]
-        assert lead.mean() > 0
-        assert (lead.loc[:100].sum() > lead.loc[105:].sum()) == (base == "matcha")
-        assert (difference["train_loss"].mean() < 0) == (base == "sparse_baseline")
+        assert (curves[ours] - curves[base])["mean_accuracy"].mean() > 0
+    lead = (curves["on_matcha"] - curves["matcha"])["mean_accuracy"]
+    assert lead.loc[:100].sum() > lead.loc[105:].sum()
+    leaders = (curves["al_dsgd"] - curves["control"]).mean()
+    assert (leaders[["mean_accuracy", "worst_accuracy", "averaged_accuracy"]] < 0).all() and leaders["train_loss"] > 0
     al_dsgd, matcha = curves["sparse_al_dsgd"].loc[200], curves["matcha"].loc[200]
     assert al_dsgd["mean_accuracy"] == pytest.approx(matcha["mean_accuracy"], abs=0.001)
     assert al_dsgd["logical_bytes"] < matcha["logical_bytes"] / 2
@@ -158,5 +181,6 @@ def test_the_reports_statements_on_speed_and_bytes_also_hold_for_the_runs_outsid
 def test_the_figure_draws_every_committed_curve_against_epochs_and_bytes(tmp_path):
     full_size_curves.draw(RESULTS, tmp_path)
     drawn = pd.read_csv(tmp_path / "full_size_curves.source.csv").groupby(["level", "method"], sort=False)
-    for (_, points), curve in zip(drawn, committed_curves().values(), strict=True):
-        assert points["value"].tolist() == pytest.approx(2 * (100 * curve["mean_accuracy"]).tolist())
+    for (_, points), key in zip(drawn, KEYS.values(), strict=True):
+        values = [100 * value for curve in by_seed(key) for value in curve["mean_accuracy"]]
+        assert points["value"].tolist() == pytest.approx(2 * values)

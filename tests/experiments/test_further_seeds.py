@@ -10,14 +10,15 @@ from scipy import stats
 
 import paper_tables
 from experiments import main_result, sparsity
-from experiments.report.claim_verdicts import finding
+from experiments.report.claim_verdicts import QUESTIONS, finding
 from experiments.report.named import Numbers
-from experiments.report.paper.full_size import FullSizeRuns
+from experiments.report.paper.full_size import TRIALS, FullSizeRuns
 from experiments.report.paper.further_seeds import RULES, answer
 from experiments.report.paper.leader_effects import find_effects
 from experiments.report.paper.main_seeds import CONFIGS, MainSeeds
 from figures.paper.main_result import FIGURE
 from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
 
 ROOT = Path(__file__).parents[2]
 #: The accuracies (%) of the worst and of the mean worker, in the order in which a seed is trained.
@@ -55,13 +56,15 @@ def half_width(values):
 )
 def test_each_rule_answers_once_its_runs_are_there_and_seed_0_keeps_its_verdicts(tmp_path, finished, expected):
     record(tmp_path, 0)
-    first = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))
+    first = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))[:3]
     for seed, name in [(seed, name) for seed in (1, 2, 3, 4) for name in TYPICAL][:finished]:
         record(tmp_path, seed, names=[name], baseline=(87.3, 91.1))
     assert outcomes(tmp_path) == expected
-    printed = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))
-    assert printed[: len(first)] == first and len(printed) == len(first) + 4 * bool(finished)
-    assert Numbers(tmp_path).text("Where does it come from?").startswith(f"**{expected[2]}.**")
+    printed = main_result.STUDY.verdicts_by_seed(main_result.STUDY.load(tmp_path, "paper"))
+    assert (printed[1:4], len(printed)) == ((first, 9) if finished else ([], 0))
+    assert str(paper_tables.table("verdicts_by_seed", tmp_path).rows["verdict"].iloc[5]).startswith(
+        f"**{expected[2]}.**"
+    )
 
 
 @pytest.mark.parametrize(
@@ -83,8 +86,9 @@ def test_the_thresholds_are_the_preregistered_ones(tmp_path, changed, expected):
     record(tmp_path, 0)
     record(tmp_path, 1, **changed)
     assert outcomes(tmp_path) == expected
-    agrees = expected[1:3] == ["Yes", RECONNECTING]
-    assert ("With 1 further seed" not in finding(FullSizeRuns.load(tmp_path))) == agrees
+    headline = finding(FullSizeRuns.load(tmp_path))
+    assert ("are left out" in headline) == (expected[0] == "No")
+    assert ("do not all agree" in headline) == (expected[1:3] != ["Yes", RECONNECTING])
 
 
 def test_further_seeds_on_a_cpu_say_nothing_about_the_gpu_and_are_pooled(tmp_path):
@@ -115,18 +119,40 @@ def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has
     assert numbers.text("main_result.paper | AL-DSGD minus control | gain, worst") == effect
     assert [numbers.text(f"main_headline | {row} | seeds") for row in ("AL-DSGD", "D-PSGD (baseline)")] == ["4", "3"]
     assert numbers.text("seeds of the main result").startswith("means over 3 seeds")
-    assert numbers.text("gain of seed 0 over the control") == "+0.20"
-    assert f"With 2 further seeds, AL-DSGD minus the baseline is {further}" in numbers.text("Does the gain replicate?")
-    assert f"Over 4 seeds, AL-DSGD minus the control is {effect}" in numbers.text("How much do the leaders add?")
+    replication, source, leaders = (answer(question, MainSeeds.load(tmp_path)).evidence for question in list(RULES)[1:])
+    assert f"With 2 further seeds, AL-DSGD minus the baseline is {further}" in replication
+    assert f"Over 4 seeds, AL-DSGD minus the control is {effect}" in leaders
     share = np.subtract(control[1:3], baseline[1:]).mean() / gains[1:].mean()
-    assert f"{100 * share:.0f} % of" in numbers.text("Where does it come from?")
+    assert f"{100 * share:.0f} % of" in source
 
     _, verdict, evidence, setting = paper_tables.table("claim_verdicts", tmp_path).rows.iloc[1]
-    assert re.fullmatch(r"Seed 0: the gain matches .* With 2 further seeds, it replicates and comes from .*", verdict)
-    assert (evidence, setting) == (
-        f"The worst worker gains +5.80 with seed 0, and {gain} over all seeds.",
-        "Paper's network, 3 seeds.",
-    )
+    assert verdict == "Reproduces under the baseline that we infer, and comes from reconnecting the workers."
+    assert (evidence, setting) == (f"The worst worker gains {gain}.", "Paper's network, 3 seeds.")
+    assert f"With 3 seeds, AL-DSGD minus the baseline is {gain}" in QUESTIONS["main_result"].answer(tmp_path)
+
+
+@pytest.mark.long
+def test_the_table_comes_first_and_each_question_has_one_answer_from_all_seeds(tmp_path):
+    """Seed 0 alone would only partly reproduce the gain."""
+    for seed, worst in enumerate((88.6, 87.0, 86.6)):
+        record(tmp_path, seed, baseline=(worst, 91.0))
+    options = ("--preset", "paper", "--show", "--results", tmp_path)
+    out, details = (run_study(main_result, *options, *more).out for more in ([], ["--details"]))
+    questions = re.findall(r"^([A-Z][^.?|\n]+\?) (\w+)", out, re.MULTILINE)
+    assert [first for _, first in questions] == ["Yes", "From", "An", "No"] and len(dict(questions)) == 4
+    assert out.rindex("\n|") < out.index(questions[0][0])
+    gain = f"+5.40 ± {half_width([4.2, 5.8, 6.2]):.2f}"
+    assert out.count(gain) == 2 and "do not all agree" in out and "+4.20" not in out
+    assert "Does the result reproduce? Partly. With 1 seed, AL-DSGD minus the baseline is +4.20" in details
+
+
+def test_the_answers_on_sparse_graphs_pool_their_seeds_too(tmp_path):
+    for seed, gain in enumerate((0.5, 3.5)):
+        for name, accuracy in {"sparsest_matcha": 88, "sparsest_on_matcha": 88 + gain}.items():
+            write_run(tmp_path, TRIALS[name].config.but(seed=seed), [accuracy / 100] * 8)
+    results = sparsity.STUDY.load(tmp_path, "paper")
+    assert "? Yes. Including rotation, the mean worker gains +2.00 ± " in sparsity.STUDY.verdicts(results)[0]
+    assert "? No. Including rotation, the mean worker gains +0.50 points" in sparsity.STUDY.verdicts_by_seed(results)[1]
 
 
 @pytest.mark.long
@@ -146,7 +172,13 @@ def test_runs_that_differ_from_seed_0_are_shown_apart(tmp_path, mean, pooled_see
     assert sorted(set(pd.read_csv(tmp_path / "main_result.paper.source.csv")["seed"].dropna())) == pooled_seeds
 
 
-def test_the_pages_ask_the_preregistered_questions():
-    for page in ("preregistration.md", "report.md"):
-        text = (ROOT / "docs" / page).read_text(encoding="utf-8")
-        assert all(f"\n| {question} |" in text for question in RULES)
+def test_the_questions_are_the_preregistered_ones():
+    text = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    assert all(f"\n| {question} |" in text for question in RULES)
+
+
+def test_every_page_has_the_same_headline():
+    gain = Numbers(ROOT / "results").text("main_headline | AL-DSGD | gain, worst")
+    for page in ("README.md", "CLAIMS.md", "docs/report.md"):
+        assert gain in (ROOT / page).read_text(encoding="utf-8"), page
+    assert gain in QUESTIONS["main_result"].answer(ROOT / "results")

@@ -58,7 +58,7 @@ def verdicts_from_csvs(root):
 
 def check_printed_verdicts(root):
     reproduces, source, gain, mean_gain = verdicts_from_csvs(root)
-    printed = "\n".join(main_result.STUDY.verdicts(main_result.STUDY.load(root, "paper")))
+    printed = "\n".join(main_result.STUDY.verdicts(main_result.STUDY.load(root, "paper", seeds=[0])))
     assert f"Does the result reproduce? {reproduces}." in printed
     assert f"Where does the gain come from? {source}" in printed
     numbers = re.search(r"baseline is (\S+) points for the worst worker .* and (\S+) for the mean", printed).groups()
@@ -236,7 +236,8 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
     monkeypatch.chdir(ROOT)
     ended = run_study(main_result, "--details", "--out", str(tmp_path))
     assert ended.code == 0 and "what rotation adds, without leaders" in ended.out
-    assert "The verdicts use only preset paper. The table below shows preset mid." in ended.out
+    assert "The answers below use only preset paper, and not preset mid." in ended.out
+    assert ended.out.count("Does the result reproduce?") == 2 and "Does the gain replicate?" in ended.out
 
 
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from scipy import stats
 
+import paper_tables
 from aldsgd.records.listings import read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
@@ -126,7 +127,9 @@ def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
     write_experiment(tmp_path, "published", "paper", [(label, seed, c.record()) for label, seed, c in entries])
     results = main_result.STUDY.load(tmp_path)
     assert results.preset == "paper" and [list(row.runs) for row in results.rows[:3]] == [[918273]] * 3
-    assert "No verdict yet" in main_result.STUDY.verdicts(results)[0]
+    assert "? No. With 1 seed" in main_result.STUDY.verdicts(results)[0]
+    assert "No verdict yet" in main_result.STUDY.verdicts_by_seed(results)[1]
+    assert "Does not reproduce" in paper_tables.render("claim_verdicts", tmp_path)
 
 
 def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what_it_changes(here):

@@ -353,7 +353,7 @@ def test_help_explains_every_option():
         field for field in (*fields(RunConfig), *fields(Execution)) if "help" in field.metadata and field.name != "seed"
     ]
     for field in (*described, *(f for m in METHODS.values() for f in fields(m.options))):
-        assert f"--{field.name.replace('_', '-')} " in out and field.metadata["help"] in out, field.name
+        assert re.search(f"--{field.name.replace('_', '-')}[ ,]", out) and field.metadata["help"] in out, field.name
     for name in (
         *METHODS,
         *DATASETS,

@@ -207,6 +207,11 @@ def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp
             assert "".join("".join(line).split()).replace("**", "") in printed, (name, line)
 
 
+def test_the_page_opens_with_the_gain_of_the_readme(ours, open_page):
+    gain = open_page(ours).locator(".gains dt").first.inner_text()
+    assert "±" in gain and f"-->{gain}<!--" in (ROOT / "README.md").read_text("utf-8")
+
+
 def test_the_numbers_of_each_answer_are_in_the_tables_of_its_section(ours, open_page):
     for section in open_page(ours).locator("section:has(.answer)").all():
         cells = " ".join(section.locator("td").all_text_contents()).split()
@@ -216,7 +221,7 @@ def test_the_numbers_of_each_answer_are_in_the_tables_of_its_section(ours, open_
             assert "-1.55" in answer, "the loss on equal terms is mentioned"
         if "bytes" in answer:
             rows = section.locator(".evidence tr").evaluate_all(CELLS)
-            sent = {(method, graphs): float(stay) for method, graphs, _, stay in rows[1:]}
+            sent = {(method, graphs): float(stay) for method, graphs, *_, stay in rows[1:]}
             assert f"{sent['AL-DSGD on MATCHA', '53.8 %'] / sent['MATCHA', '53.8 %']:.2f} times" in answer
 
 

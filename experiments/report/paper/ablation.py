@@ -1,5 +1,6 @@
 """What each part of AL-DSGD adds to the final accuracy."""
 
+from aldsgd.records.listings import MissingRuns
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import gain_cells, result_cells
@@ -8,6 +9,7 @@ from experiments.study.results import Results, Row
 
 #: Column title -> the coefficients for the lowest-loss leader and for the highest-degree leader.
 COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}
+ABLATION_QUESTION = "Which part of AL-DSGD matters?"
 
 
 def name_block(name: str) -> str:
@@ -28,6 +30,26 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
     fixed_rows = [row for row in results.rows if row.trial.comparison == EQUAL_TERMS_ONE_GRAPH]
     pairs = [(results.find(fixed.label, EQUAL_TERMS), fixed) for fixed in fixed_rows]
     return [(rotating, fixed) for rotating, fixed in pairs if rotating is not None]
+
+
+def describe_parts(results: Results) -> str:
+    """Return what rotation and the leaders change at preset mid. Raises MissingRuns if either is not recorded."""
+    rows = [results.find("rotation only", AUTHORS), results.find("AL-DSGD", EQUAL_TERMS)]
+    rotation, leaders = (results.gain(row, "worst") if row else None for row in rows)
+    if rotation is None or leaders is None:
+        raise MissingRuns("the ablation is not recorded at preset mid")
+    return (
+        f"With the small ResNet, adding rotation to the authors' D-PSGD changes the worst worker's accuracy by "
+        f"{wording.difference(rotation)} points, and adding the leaders to a D-PSGD that connects all workers changes "
+        f"it by {wording.difference(leaders)}."
+    )
+
+
+def ablation_answer(results: Results) -> list[str]:
+    try:
+        return [f"{ABLATION_QUESTION} {describe_parts(results)}"]
+    except MissingRuns:
+        return []
 
 
 def ablation_table(results: Results) -> Table:

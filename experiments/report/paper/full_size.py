@@ -1,11 +1,15 @@
 """The twelve runs with the paper's network that docs/preregistration.md names, and the curve of group sizes."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
+from aldsgd.support.statistics import Interval, mean_interval
+from experiments.report.captions import span
 from experiments.report.paper import wording
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
 from experiments.report.paper.main_seeds import CONFIGS, FURTHER_SEEDS, MainSeeds
@@ -13,11 +17,11 @@ from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import CIFAR10
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, Trial
+from experiments.study.catalogue import load_study
 from experiments.study.lookup import load_rows
 from experiments.study.results import Row
 
 MATCHA, ON_MATCHA = "MATCHA", "AL-DSGD on MATCHA"
-SETTING = "CIFAR-10, the paper's ResNet-50, 200 epochs, one seed."
 
 
 def _trial(label: str, level: str, base: str, graphs: int) -> Trial:
@@ -51,44 +55,87 @@ BASELINES = {
 }
 
 
-class FullSizeRuns(dict[str, Run]):
-    """Seed 0 of each recorded run of ``TRIALS``, by its name. Asking for any other run raises ``MissingRuns``.
+@dataclass(frozen=True)
+class FullSizeRuns:
+    """The recorded runs of ``TRIALS``. Asking for a name that has none raises ``MissingRuns``.
 
     Attributes:
-        main: The three runs of the main experiment, with their further seeds too.
+        runs: Name -> seed -> run, for the seeds that may be averaged together.
+        main: The three runs of the main experiment, also with the seeds that must be shown apart.
     """
 
+    runs: Mapping[str, Mapping[int, Run]]
     main: MainSeeds
 
     @classmethod
     def among(cls, rows: Sequence[Row]) -> "FullSizeRuns":
         """Pick the runs from the rows of a study."""
-        by_key = {row.config.key: row.runs[0] for row in rows if 0 in row.runs}
-        runs = cls({name: by_key[key] for name, trial in TRIALS.items() if (key := trial.config.key) in by_key})
-        runs.main = MainSeeds.among(rows)
-        return runs
+        main = MainSeeds.among(rows)
+        apart = main.keys_apart
+        by_key = {row.config.key: {seed: run for seed, run in row.runs.items() if run.key not in apart} for row in rows}
+        return cls({name: by_key.get(trial.config.key, {}) for name, trial in TRIALS.items()}, main)
 
     @classmethod
-    def load(cls, root: Path) -> "FullSizeRuns":
-        """Find the runs in a results folder."""
-        planned = [(trial, [0, *FURTHER_SEEDS] if name in CONFIGS else [0]) for name, trial in TRIALS.items()]
-        return cls.among(load_rows(planned, [root]))
+    def load(cls, *folders: Path) -> "FullSizeRuns":
+        """Find the runs in results folders, with the seeds that the scripts' tables have."""
+        added_seeds = load_study("main_result").extra_seeds(folders[0], "paper")
+        return cls.among(load_rows([(trial, [0, *FURTHER_SEEDS]) for trial in TRIALS.values()], folders, added_seeds))
 
-    def __missing__(self, name: str) -> Run:
-        label, config = TRIALS[name].label, TRIALS[name].config
-        raise MissingRuns(f'the full-size run of "{label}" at {wording.level_of(config)} is missing ({config.key})')
+    def __contains__(self, name: str) -> bool:
+        return bool(self.runs[name])
+
+    def only(self, seeds: Collection[int]) -> "FullSizeRuns":
+        kept = {name: {seed: own[seed] for seed in own if seed in seeds} for name, own in self.runs.items()}
+        return replace(self, runs=kept)
+
+    def paired(self, *names: str) -> "FullSizeRuns":
+        """Return the runs of the seeds that all of these names have."""
+        return self.only(set.intersection(*(set(self.row(name).runs) for name in names)))
 
     def row(self, name: str) -> Row:
-        """Return a run as the row of a table or figure."""
-        return Row(TRIALS[name], [0], {0: self[name]})
+        """Return the runs of a name as the row of a table or figure."""
+        trial = TRIALS[name]
+        if name not in self:
+            level = wording.level_of(trial.config)
+            raise MissingRuns(f'the full-size run of "{trial.label}" at {level} is missing ({trial.config.key})')
+        return Row(trial, sorted(self.runs[name]), self.runs[name])
+
+    def mean(self, name: str, measure: Callable[[Run], float]) -> float:
+        """Return the mean of a measure over the seeds."""
+        return fmean(self.row(name).values(measure).values())
 
     def accuracy(self, name: str, worker: str) -> float:
-        """Return the final test accuracy (%) of the "mean" or the "worst" worker."""
-        return 100 * self[name].final[f"{worker}_accuracy"]
+        """Return the final test accuracy (%) of the "mean" or the "worst" worker, averaged over the seeds."""
+        return self.mean(name, partial(_final_accuracy, worker=worker))
 
-    def gain(self, name: str, worker: str = "mean") -> float:
+    def difference(self, name: str, other: str, measure: Callable[[Run], float]) -> Interval:
+        """Return a measure of one run minus that of another, paired by seed."""
+        both = self.paired(name, other)
+        ours, theirs = (both.row(each).values(measure) for each in (name, other))
+        return mean_interval([ours[seed] - theirs[seed] for seed in sorted(ours)])
+
+    def gain(self, name: str, worker: str = "mean") -> Interval:
         """Return a run's final accuracy minus that of its baseline, in percentage points."""
-        return self.accuracy(name, worker) - self.accuracy(BASELINES[name], worker)
+        return self.difference(name, BASELINES[name], partial(_final_accuracy, worker=worker))
+
+
+def _final_accuracy(run: Run, worker: str) -> float:
+    return 100 * run.final[f"{worker}_accuracy"]
+
+
+def count_seeds(counts: Collection[int]) -> str:
+    """Return a text such as "1 seed" or "1 to 3 seeds"."""
+    return f"{span(list(counts))} seed{'s' * (max(counts) > 1)}"
+
+
+def describe_setting(rows: Sequence[Row]) -> str:
+    return f"CIFAR-10, the paper's ResNet-50, 200 epochs, {count_seeds([len(row.runs) for row in rows])}."
+
+
+def mean_by_group_size(row: Row) -> dict[int, float]:
+    """Return ``accuracy_by_group_size`` in percent, averaged over the seeds."""
+    by_seed = [accuracy_by_group_size(run) for run in row.runs.values()]
+    return {size: 100 * fmean(each[size] for each in by_seed) for size in by_seed[0]}
 
 
 def fitted_accuracy(group_size: float) -> float:

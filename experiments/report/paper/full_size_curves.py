@@ -1,7 +1,10 @@
 """Speed and bytes of the runs with the paper's network (claims C6 and C7). No pre-registered rule judges them."""
 
 import math
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
+from statistics import fmean
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
@@ -10,7 +13,7 @@ from experiments.report.cells import Cell, Table
 from experiments.report.headings import MODELS
 from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_to_reach, bytes_to_stay, target_accuracy
-from experiments.report.paper.full_size import SETTING, FullSizeRuns
+from experiments.report.paper.full_size import FullSizeRuns, count_seeds, describe_setting
 from experiments.report.paper.rules import Verdict
 from experiments.study.results import Row
 
@@ -39,7 +42,7 @@ def load_levels(root: Path) -> Levels:
 
 def require_levels(root: Path) -> Levels:
     if not (levels := load_levels(root)):
-        raise MissingRuns("the full-size curves need seed 0 of main_result or final_accuracy at preset paper")
+        raise MissingRuns("the full-size curves need the runs of main_result or final_accuracy at preset paper")
     return levels
 
 
@@ -59,9 +62,11 @@ def judge_bytes(runs: FullSizeRuns) -> Verdict:
     """Compare AL-DSGD with its base algorithm. The curves are noisy, so a saving must hold for both measures."""
     savings, ratios = 0, set()
     for name, base, reference in _BYTE_COMPARISONS:
-        target = target_accuracy(runs.row(reference))
-        reach = _divide_costs(bytes_to_reach(runs[name], target), bytes_to_reach(runs[base], target))
-        stay = _divide_costs(bytes_to_stay(runs[name], target), bytes_to_stay(runs[base], target))
+        target, both = target_accuracy(runs.row(reference)), runs.paired(name, base)
+        reach, stay = (
+            _divide_costs(*(both.mean(each, partial(cost, target=target)) for each in (name, base)))
+            for cost in (bytes_to_reach, bytes_to_stay)
+        )
         savings += max(reach, stay) < 1
         ratios.add(stay)
     ratio = " to ".join(f"{each:.2f}" for each in sorted({min(ratios), max(ratios)}))
@@ -71,22 +76,40 @@ def judge_bytes(runs: FullSizeRuns) -> Verdict:
     )
 
 
+def describe_byte_seeds(runs: FullSizeRuns) -> str:
+    return count_seeds([runs.gain(name).n for name, *_ in _BYTE_COMPARISONS])
+
+
 def judge_speed(runs: FullSizeRuns) -> Verdict:
     """Compare AL-DSGD with the control, which differs from it only in the leaders."""
-    ours, control = (round(average_accuracy(runs[name]), 1) for name in ("al_dsgd", "control"))
+    both = runs.paired("al_dsgd", "control")
+    ours, control = (round(both.mean(name, average_accuracy), 1) for name in ("al_dsgd", "control"))
     return Verdict(
         "The leaders speed up training" if ours > control else "No speed-up from the leaders",
-        f"Averaged over training, the mean worker has {ours} % with AL-DSGD, and {control} % in the control.",
+        f"Averaged over training, the mean worker has {ours} % with AL-DSGD, and {control} % in the control, which "
+        "rotates without leaders.",
     )
 
 
-def describe_targets(levels: Levels) -> str:
+def _describe_targets(levels: Levels) -> str:
     targets = listed(f"{100 * target_accuracy(rows[0]):.1f} % on the {level} graphs" for level, rows in levels.items())
     return f"The target is {targets}, which is 95 % of the baseline's final accuracy."
 
 
-def _gigabytes_cell(sent: float) -> Cell | str:
-    return "never" if math.isnan(sent) else Cell(sent / 1e9, "{:.0f}".format)
+def describe_levels(levels: Levels) -> str:
+    """Return the sentences on the target and on the runs."""
+    return f"{_describe_targets(levels)} {describe_setting([row for rows in levels.values() for row in rows])}"
+
+
+def _mean_cell(row: Row, measure: Callable[[Run], float], digits: int) -> Cell:
+    return Cell(fmean(row.values(measure).values()), f"{{:.{digits}f}}".format)
+
+
+def _gigabytes_cell(row: Row, cost: Callable[[Run, float], float], target: float) -> Cell | str:
+    sent = row.values(lambda run: cost(run, target) / 1e9).values()
+    if missed := sum(map(math.isnan, sent)):
+        return "never" if missed == len(sent) else f"{missed} of {len(sent)} seeds miss it"
+    return Cell(fmean(sent), "{:.0f}".format)
 
 
 def curves_table(root: Path) -> Table:
@@ -94,17 +117,17 @@ def curves_table(root: Path) -> Table:
     for level, rows in levels.items():
         target = target_accuracy(rows[0])
         for row in rows:
-            run = row.runs[0]
             line: dict[str, Cell | str] = {"graphs": level, "method": wording.row_label(row)}
+            line["seeds"] = Cell(len(row.runs))
             for model in ("mean", "worst", "averaged"):
-                line[MODELS[model]] = Cell(average_accuracy(run, f"{model}_accuracy"), "{:.1f}".format)
-            line["training loss"] = Cell(float(run.workers["train_loss"].mean(skipna=False)), "{:.3f}".format)
-            line["GB to reach"] = _gigabytes_cell(bytes_to_reach(run, target))
-            line["GB to stay"] = _gigabytes_cell(bytes_to_stay(run, target))
+                line[MODELS[model]] = _mean_cell(row, partial(average_accuracy, column=f"{model}_accuracy"), 1)
+            line["training loss"] = _mean_cell(row, lambda run: run.workers["train_loss"].mean(skipna=False), 3)
+            line["GB to reach"] = _gigabytes_cell(row, bytes_to_reach, target)
+            line["GB to stay"] = _gigabytes_cell(row, bytes_to_stay, target)
             lines.append(line)
     subject = (
-        "Test accuracy (%) and the workers' mean training loss, averaged over the evaluations at every fifth epoch. "
-        "The bytes of all workers are counted until the mean worker first reaches a target, and until it stays "
-        "above it."
+        "Test accuracy (%) and the workers' mean training loss, averaged over the evaluations at every fifth epoch "
+        "and over the seeds. The bytes of all workers are counted until the mean worker first reaches a target, and "
+        "until it stays above it."
     )
-    return Table.of(f"{subject} {describe_targets(levels)} {SETTING}", lines)
+    return Table.of(f"{subject} {describe_levels(levels)}", lines)

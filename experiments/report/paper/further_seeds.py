@@ -9,10 +9,10 @@ from experiments.report.captions import listed
 from experiments.report.paper import rules, wording
 from experiments.report.paper.main_seeds import DEVICE_TOLERANCE, MainSeeds, exceeds
 from experiments.report.paper.rules import Verdict
-from experiments.study.results import Results
 
 #: The effect of the leaders on the worst worker that the last rule tries to exclude.
 LEADER_EFFECT = 1.0
+LEADERS_QUESTION = "How much do the leaders add?"
 _NAMES = {"baseline": "the baseline", "al_dsgd": "AL-DSGD", "control": "the control"}
 _WAITING = "no further seed has all the runs of this rule"
 
@@ -33,7 +33,7 @@ def judge_device(seeds: MainSeeds) -> Verdict:
     evidence = f"The mean worker differs from seed 0 by {numbers} (tolerance: {DEVICE_TOLERANCE} points)."
     if seeds.devices_disagree:
         return Verdict("No", f"{evidence} The further seeds are therefore shown apart from seed 0.")
-    return Verdict("Yes", evidence)
+    return Verdict("Yes", f"{evidence} The seed changes with the device, so a smaller effect is not excluded.")
 
 
 def judge_replication(seeds: MainSeeds) -> Verdict:
@@ -79,7 +79,7 @@ RULES: dict[str, Callable[[MainSeeds], Verdict]] = {
     "Does the GPU train the same thing?": judge_device,
     "Does the gain replicate?": judge_replication,
     "Where does it come from?": judge_source,
-    "How much do the leaders add?": judge_leaders,
+    LEADERS_QUESTION: judge_leaders,
 }
 
 
@@ -88,14 +88,4 @@ def answer(question: str, seeds: MainSeeds) -> Verdict:
     try:
         return RULES[question](seeds)
     except MissingRuns:
-        return Verdict("No verdict yet", "")
-
-
-def further_verdicts(seeds: MainSeeds) -> list[str]:
-    """Return each question with its verdict, or nothing if no further seed has a run."""
-    return [f"{question} {answer(question, seeds)}" for question in RULES] if seeds.further.has_runs else []
-
-
-def main_verdicts(results: Results) -> list[str]:
-    """Return the verdicts of ``main_result`` from its results at preset paper: those of seed 0, and then the others."""
-    return [*rules.dense_graph_verdicts(results), *further_verdicts(MainSeeds.among(results.rows))]
+        return Verdict(rules.WAITING, "")

@@ -128,7 +128,7 @@ def headline_table(results: Results) -> Table:
     caption = (
         f"Test accuracy (%) with the {wording.model_of(config)} on {wording.dataset_of(config)} after {config.epochs} "
         "epochs: the mean over workers, the worst worker, and their gains over the baseline in percentage points. The "
-        "control is AL-DSGD without its leaders."
+        "control is AL-DSGD without its leaders, so it keeps the rotation."
     )
     if with_seeds:
         caption += f" Values are means over seeds, and ± gives the 95 % interval. {_PAIRED}"

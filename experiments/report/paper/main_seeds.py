@@ -88,17 +88,18 @@ class MainSeeds:
     def devices_disagree(self) -> bool:
         return any(exceeds(abs(difference), DEVICE_TOLERANCE) for difference in self.gpu_minus_cpu().values())
 
-
-def keys_shown_apart(root: Path) -> set[str]:
-    """Return the keys of the further seeds' runs if the pre-registered rule forbids pooling them with seed 0."""
-    seeds = MainSeeds.load(root)
-    return {run.key for runs in seeds.further.runs.values() for run in runs.values() if seeds.devices_disagree}
+    @property
+    def keys_apart(self) -> set[str]:
+        """The keys of the further seeds' runs if the pre-registered rule forbids pooling them with seed 0."""
+        return {run.key for runs in self.further.runs.values() for run in runs.values() if self.devices_disagree}
 
 
 def split_by_device(results: Results) -> tuple[Results, Results]:
     """Return the results without the runs that must be shown apart, and those runs. Usually there are none."""
     has_further_seeds = results.preset == "paper" and any(seed != 0 for _, seed, _ in results)
-    apart = keys_shown_apart(results.folder) if has_further_seeds and not results.chosen_seeds else set()
+    apart: set[str] = set()
+    if has_further_seeds and not results.chosen_seeds:  # the rows may lack some of the three runs, or span two folders
+        apart = MainSeeds.load(results.folder).keys_apart | MainSeeds.among(results.rows).keys_apart
 
     def part(*, is_apart: bool) -> Results:
         runs = [{seed: run for seed, run in row.runs.items() if (run.key in apart) == is_apart} for row in results.rows]

@@ -5,19 +5,19 @@ from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
 from experiments.report.captions import listed
-from experiments.report.paper.full_size import FullSizeRuns, accuracy_by_group_size
+from experiments.report.paper.full_size import FullSizeRuns, count_seeds, mean_by_group_size
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.paper.main_seeds import exceeds
+from experiments.report.paper.wording import signed
 from experiments.study.measures import bytes_sent
-from experiments.study.results import Results
 
 #: The largest gain in an unsigned summary of the paper.
 UPPER_END = 5.5
 #: Size of a connected group -> the accuracy predicted for the authors' D-PSGD at 53.8 %, and its tolerance.
 PREDICTED = {1: (82.8, 2), 2: (87.4, 1), 3: (89.4, 1)}
 RECONNECTING, LEADERS = "From reconnecting the workers", "From the leaders"
-_SINGLE_RUNS = "These verdicts use one run of each method (seed 0) with the paper's network and 200 epochs."
-_CONJECTURE = "The paper's actual baseline is unknown, so this pairing of runs is our conjecture."
+SOURCE_QUESTION = "Where does the gain come from?"
+WAITING = "No verdict yet"
 
 
 class Verdict(NamedTuple):
@@ -57,37 +57,42 @@ def source_outcome(gain: float, control: float) -> str:
 def judge_reproduction(runs: FullSizeRuns) -> Verdict:
     worst, mean = runs.gain("al_dsgd", "worst"), runs.gain("al_dsgd", "mean")
     return Verdict(
-        reproduction_outcome(worst, mean),
-        f"AL-DSGD minus the baseline is {worst:+z.2f} points for the worst worker (announced: +{ANNOUNCED['worst']}) "
-        f"and {mean:+z.2f} for the mean worker (announced: +{ANNOUNCED['mean']}).",
+        reproduction_outcome(worst.mean, mean.mean),
+        f"With {count_seeds([worst.n])}, AL-DSGD minus the baseline is {signed(worst)} points for the worst worker "
+        f"(announced: +{ANNOUNCED['worst']}) and {signed(mean)} for the mean worker (announced: +{ANNOUNCED['mean']}).",
     )
 
 
 def judge_source(runs: FullSizeRuns) -> Verdict:
+    """The rule compares two gains, so both are taken over the same seeds."""
     if judge_reproduction(runs).outcome == "No":
         return NOT_ASKED
-    gain, control = runs.gain("al_dsgd", "worst"), runs.gain("control", "worst")
+    complete = runs.paired("baseline", "al_dsgd", "control")
+    gain, control = complete.gain("al_dsgd", "worst"), complete.gain("control", "worst")
+    if (outcome := source_outcome(gain.mean, control.mean)) == NOT_ASKED.outcome:
+        return NOT_ASKED
     return Verdict(
-        source_outcome(gain, control),
-        f"AL-DSGD minus the control is {gain - control:+z.2f} points for the worst worker, and the control gets "
-        f"{100 * control / gain:z.0f} % of AL-DSGD's gain.",
+        outcome,
+        f"The control rotates without leaders, and its worst worker gains {signed(control)} points, which is "
+        f"{100 * control.mean / gain.mean:z.0f} % of AL-DSGD's gain.",
     )
 
 
 def judge_corrected_baseline(runs: FullSizeRuns) -> Verdict:
-    worst = runs.accuracy("every_edge", "worst")
+    runs = runs.paired("every_edge", "al_dsgd")
+    worst, seeds = runs.accuracy("every_edge", "worst"), count_seeds([len(runs.runs["every_edge"])])
     outcome = _outcome(yes=not exceeds(92.4, worst), no=exceeds(91.65, worst))
-    ratio = bytes_sent(runs["every_edge"]) / bytes_sent(runs["al_dsgd"])
+    ratio = runs.mean("every_edge", bytes_sent) / runs.mean("al_dsgd", bytes_sent)
     withdrawal = ' This withdraws the verdict "from reconnecting the workers".' if outcome == "No" else ""
     return Verdict(
         outcome,
         f"With every edge, D-PSGD's worst worker has {worst:.2f} % (AL-DSGD: {runs.accuracy('al_dsgd', 'worst'):.2f} "
-        f"%), and it sends {ratio:.1f} times as many bytes as AL-DSGD.{withdrawal}",
+        f"%), and it sends {ratio:.1f} times as many bytes as AL-DSGD. These two runs share {seeds}.{withdrawal}",
     )
 
 
 def judge_group_sizes(runs: FullSizeRuns) -> Verdict:
-    measured = {size: 100 * accuracy for size, accuracy in accuracy_by_group_size(runs["sparse_baseline"]).items()}
+    measured = mean_by_group_size(runs.row("sparse_baseline"))
     numbers = (
         f"{measured[size]:.2f} % for size {size} (predicted: {predicted} ± {tolerance})"
         for size, (predicted, tolerance) in PREDICTED.items()
@@ -101,17 +106,17 @@ def judge_group_sizes(runs: FullSizeRuns) -> Verdict:
 def judge_sparse_gain(runs: FullSizeRuns) -> Verdict:
     gain = runs.gain("sparse_al_dsgd")
     return Verdict(
-        _outcome(yes=exceeds(gain, 3.25), no=exceeds(2.25, gain)),
-        f"On three graphs, AL-DSGD minus the authors' D-PSGD is {gain:+z.2f} points for the mean worker (threshold: "
-        f"3.25; predicted: 6.7; largest gain in an unsigned summary of the paper: {UPPER_END}).",
+        _outcome(yes=exceeds(gain.mean, 3.25), no=exceeds(2.25, gain.mean)),
+        f"On three graphs, AL-DSGD minus the authors' D-PSGD is {signed(gain)} points for the mean worker "
+        f"(threshold: 3.25; predicted: 6.7; largest gain in an unsigned summary of the paper: {UPPER_END}).",
     )
 
 
 def judge_matcha(runs: FullSizeRuns, name: str = "sparse_on_matcha") -> Verdict:
     gain = runs.gain(name)
     return Verdict(
-        _outcome(yes=not exceeds(1.5, gain), no=exceeds(1.0, gain)),
-        f"Including rotation, the mean worker gains {gain:+z.2f} points over MATCHA. The rule says yes from 1.5, and "
+        _outcome(yes=not exceeds(1.5, gain.mean), no=exceeds(1.0, gain.mean)),
+        f"Including rotation, the mean worker gains {signed(gain)} points over MATCHA. The rule says yes from 1.5, and "
         "no below 1.0.",
     )
 
@@ -127,10 +132,10 @@ def judge_sparsest_matcha(runs: FullSizeRuns) -> Verdict:
 
 def judge_upper_end(runs: FullSizeRuns) -> Verdict:
     gain = runs.gain("medium_al_dsgd")
-    outcome, position = ("Yes", "within") if _within(gain, UPPER_END, 1.0) else ("No", "outside")
+    outcome, position = ("Yes", "within") if _within(gain.mean, UPPER_END, 1.0) else ("No", "outside")
     return Verdict(
         outcome,
-        f"On two graphs at 69.2 %, the mean worker gains {gain:+z.2f} points over the authors' D-PSGD, which is "
+        f"On two graphs at 69.2 %, the mean worker gains {signed(gain)} points over the authors' D-PSGD, which is "
         f"{position} the pre-registered {UPPER_END} ± 1.0. This tests only compatibility, since we chose these graphs: "
         "our curve of group sizes has its maximum for two graphs there.",
     )
@@ -139,48 +144,37 @@ def judge_upper_end(runs: FullSizeRuns) -> Verdict:
 def judge_predicted_gains(runs: FullSizeRuns) -> Verdict:
     over_matcha, over_dpsgd = runs.gain("sparsest_on_matcha"), runs.gain("medium_al_dsgd")
     return Verdict(
-        "Yes" if _within(over_matcha, 3.3, 1.0) and _within(over_dpsgd, 5.6, 1.0) else "No",
-        f"The mean worker gains {over_matcha:+z.2f} points over MATCHA at 38.5 % (predicted: 3.3 ± 1.0), and "
-        f"{over_dpsgd:+z.2f} over the authors' D-PSGD at 69.2 % (predicted: 5.6 ± 1.0).",
+        "Yes" if _within(over_matcha.mean, 3.3, 1.0) and _within(over_dpsgd.mean, 5.6, 1.0) else "No",
+        f"The mean worker gains {signed(over_matcha)} points over MATCHA at 38.5 % (predicted: 3.3 ± 1.0), and "
+        f"{signed(over_dpsgd)} over the authors' D-PSGD at 69.2 % (predicted: 5.6 ± 1.0).",
     )
 
 
-def _apply(rules: Mapping[str, Callable[[FullSizeRuns], Verdict]], results: Results) -> list[str]:
-    """Return each question with its verdict, or with the run that it still needs."""
-    runs, paragraphs = FullSizeRuns.among(results.rows), []
+#: A question -> the function that answers it, or raises ``MissingRuns``.
+Rules = Mapping[str, Callable[[FullSizeRuns], Verdict]]
+DENSE_GRAPH: Rules = {
+    "Does the result reproduce?": judge_reproduction,
+    SOURCE_QUESTION: judge_source,
+    "Does correcting the baseline replace AL-DSGD?": judge_corrected_baseline,
+}
+SPARSE_GRAPH: Rules = {
+    "Does the size of a worker's connected group predict its accuracy?": judge_group_sizes,
+    "Is the gain larger on the sparse graph (C3)?": judge_sparse_gain,
+    "Does AL-DSGD improve MATCHA (C8)?": judge_matcha,
+}
+RANGE_OF_GAINS: Rules = {
+    "Does AL-DSGD improve MATCHA on the sparsest graph?": judge_sparsest_matcha,
+    "Does the upper end reproduce?": judge_upper_end,
+    "Does the curve predict the gains?": judge_predicted_gains,
+}
+
+
+def apply(rules: Rules, runs: FullSizeRuns) -> dict[str, Verdict]:
+    """Return each question's verdict, or the run that it still needs."""
+    verdicts = {}
     for question, judge in rules.items():
         try:
-            paragraphs.append(f"{question} {judge(runs)}")
+            verdicts[question] = judge(runs)
         except MissingRuns as error:
-            paragraphs.append(f"{question} No verdict yet: {error}.")
-    return paragraphs
-
-
-def dense_graph_verdicts(results: Results) -> list[str]:
-    """Return the verdicts of ``main_result`` on seed 0, from its results at preset paper."""
-    rules = {
-        "Does the result reproduce?": judge_reproduction,
-        "Where does the gain come from?": judge_source,
-        "Does correcting the baseline replace AL-DSGD?": judge_corrected_baseline,
-    }
-    return [*_apply(rules, results), f"{_SINGLE_RUNS} {_CONJECTURE}"]
-
-
-def sparse_graph_verdicts(results: Results) -> list[str]:
-    """Return the verdicts of ``final_accuracy`` from its results at preset paper."""
-    rules: dict[str, Callable[[FullSizeRuns], Verdict]] = {
-        "Does the size of a worker's connected group predict its accuracy?": judge_group_sizes,
-        "Is the gain larger on the sparse graph (C3)?": judge_sparse_gain,
-        "Does AL-DSGD improve MATCHA (C8)?": judge_matcha,
-    }
-    return [*_apply(rules, results), _SINGLE_RUNS]
-
-
-def range_verdicts(results: Results) -> list[str]:
-    """Return the verdicts of ``sparsity`` from its results at preset paper."""
-    rules = {
-        "Does AL-DSGD improve MATCHA on the sparsest graph?": judge_sparsest_matcha,
-        "Does the upper end reproduce?": judge_upper_end,
-        "Does the curve predict the gains?": judge_predicted_gains,
-    }
-    return [*_apply(rules, results), _SINGLE_RUNS]
+            verdicts[question] = Verdict(f"{WAITING}: {error}", "")
+    return verdicts

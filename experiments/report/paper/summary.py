@@ -4,10 +4,11 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 
+from aldsgd.records.runs import Run
 from experiments.report.captions import listed, span
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import further_seeds, wording
-from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
+from experiments.report.paper.full_size import FullSizeRuns, describe_setting, mean_by_group_size
 from experiments.report.paper.leader_effects import count_verdicts
 from experiments.report.paper.main_result import (
     AL_DSGD,
@@ -66,35 +67,38 @@ def main_averaged_table(root: Path) -> Table:
 
 def corrected_baseline_table(root: Path) -> Table:
     """Return the accuracy and the traffic of the three runs that connect all workers of the dense graph."""
-    runs = FullSizeRuns.load(root)
+    names = ("al_dsgd", "control", "every_edge")
+    runs = FullSizeRuns.load(root).paired(*names)
+    sent = {name: runs.mean(name, bytes_sent) for name in names}
     lines = [
         {
             "method": wording.row_label(runs.row(name)),
             "worst worker": Cell(runs.accuracy(name, "worst"), "{:.2f}".format),
-            "GB sent": Cell(bytes_sent(runs[name]) / 1e9, "{:.0f}".format),
-            "bytes relative to AL-DSGD": Cell(bytes_sent(runs[name]) / bytes_sent(runs["al_dsgd"]), "{:.1f}".format),
+            "GB sent": Cell(sent[name] / 1e9, "{:.0f}".format),
+            "bytes relative to AL-DSGD": Cell(sent[name] / sent["al_dsgd"], "{:.1f}".format),
         }
-        for name in ("al_dsgd", "control", "every_edge")
+        for name in names
     ]
     subject = "Final test accuracy (%) on the 100 % graphs, and the bytes sent by all workers together."
-    return Table.of(f"{subject} {SETTING}", lines)
+    return Table.of(f"{subject} {describe_setting([runs.row('every_edge')])}", lines)
 
 
 def group_size_table(root: Path) -> Table:
     """Return the predicted and the measured accuracy for each size of connected group on the sparse graph."""
-    run = FullSizeRuns.load(root)["sparse_baseline"]
-    measured, groups = accuracy_by_group_size(run), islands(run.config)
+    row = FullSizeRuns.load(root).row("sparse_baseline")
+    measured, groups = mean_by_group_size(row), islands(row.record)
     lines = [
         {
             "workers": listed(sorted(worker for group in groups if len(group) == size for worker in group)),
             "group size": Cell(size),
             "predicted": Cell(predicted),
             "tolerance": Cell(tolerance),
-            "measured": Cell(100 * measured[size], "{:.2f}".format),
+            "measured": Cell(measured[size], "{:.2f}".format),
         }
         for size, (predicted, tolerance) in PREDICTED.items()
     ]
-    return Table.of(f"Mean final test accuracy (%) with the authors' D-PSGD on graph A at 53.8 %. {SETTING}", lines)
+    subject = "Mean final test accuracy (%) with the authors' D-PSGD on graph A at 53.8 %."
+    return Table.of(f"{subject} {describe_setting([row])}", lines)
 
 
 def sparsity_gains_table(root: Path) -> Table:
@@ -119,24 +123,31 @@ def sparsity_gains_table(root: Path) -> Table:
 
 
 def _final_gain(root: Path, *, name: str, worker: str) -> str:
-    return f"{FullSizeRuns.load(root).gain(name, worker):+z.2f}"
+    return wording.signed(FullSizeRuns.load(root).gain(name, worker))
 
 
 def _late_gain_over_control(root: Path) -> str:
     """Return AL-DSGD's worst worker minus the control's, in points, averaged over the last ten evaluations."""
-    runs = FullSizeRuns.load(root)
-    ours, control = (runs[name].curve["worst_accuracy"].tail(10).mean() for name in ("al_dsgd", "control"))
-    return f"{100 * (ours - control):+z.2f}"
+
+    def late_accuracy(run: Run) -> float:
+        return 100 * run.curve["worst_accuracy"].tail(10).mean()
+
+    return wording.signed(FullSizeRuns.load(root).difference("al_dsgd", "control", late_accuracy))
 
 
-def _first_gain_over_control(root: Path) -> str:
-    runs = FullSizeRuns.load(root)
-    return f"{runs.accuracy('al_dsgd', 'worst') - runs.accuracy('control', 'worst'):+z.2f}"
+def _leads_by_seed(root: Path, *, last_epoch: int) -> str:
+    """Return each seed's lead of AL-DSGD's mean worker over the baseline's, averaged over the evaluations."""
+
+    def accuracy(run: Run) -> float:
+        return 100 * run.curve.loc[run.curve["epoch"] <= last_epoch, "mean_accuracy"].mean()
+
+    both = FullSizeRuns.load(root).paired("al_dsgd", "baseline")
+    ours, baseline = (both.row(name).values(accuracy) for name in ("al_dsgd", "baseline"))
+    return listed(f"{ours[seed] - baseline[seed]:+z.2f}" for seed in sorted(ours))
 
 
-def _further_verdict(root: Path, *, question: str) -> str:
-    outcome, evidence = further_seeds.answer(question, MainSeeds.load(root))
-    return f"**{outcome}.** {evidence}".rstrip()
+def _leaders_verdict(root: Path) -> str:
+    return further_seeds.answer(further_seeds.LEADERS_QUESTION, MainSeeds.load(root)).outcome
 
 
 def _describe_main_seeds(root: Path) -> str:
@@ -147,11 +158,10 @@ def _describe_main_seeds(root: Path) -> str:
 
 
 NUMBERS: dict[str, Callable[[Path], str]] = {
-    **{question: partial(_further_verdict, question=question) for question in further_seeds.RULES},
     "seeds of the main result": _describe_main_seeds,
-    "gain of seed 0": partial(_final_gain, name="al_dsgd", worker="mean"),
-    "worst worker's gain of seed 0": partial(_final_gain, name="al_dsgd", worker="worst"),
-    "gain of seed 0 over the control": _first_gain_over_control,
+    "verdict on the leaders": _leaders_verdict,
+    "leads": partial(_leads_by_seed, last_epoch=200),
+    "early leads": partial(_leads_by_seed, last_epoch=100),
     "gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="mean"),
     "worst worker's gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="worst"),
     "gain over MATCHA on the sparsest graph": partial(_final_gain, name="sparsest_on_matcha", worker="mean"),
