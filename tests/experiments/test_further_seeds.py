@@ -146,6 +146,16 @@ def test_the_table_comes_first_and_each_question_has_one_answer_from_all_seeds(t
     assert "Does the result reproduce? Partly. With 1 seed, AL-DSGD minus the baseline is +4.20" in details
 
 
+@pytest.mark.long
+def test_a_users_further_seed_joins_ours_in_the_answer_as_in_the_table(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ours = MainSeeds.load(ROOT / "results").complete_seeds
+    record(Path("my_results"), len(ours))
+    out = run_study(main_result, "--preset", "paper", "--show").out
+    seeds, gain = re.search(r"With (\d) seeds, AL-DSGD minus the baseline is (.*?) points", out).groups()
+    assert int(seeds) == len(ours) + 1 and f" {gain} |" in out
+
+
 def test_the_answers_on_sparse_graphs_pool_their_seeds_too(tmp_path):
     for seed, gain in enumerate((0.5, 3.5)):
         for name, accuracy in {"sparsest_matcha": 88, "sparsest_on_matcha": 88 + gain}.items():

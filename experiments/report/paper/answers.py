@@ -58,9 +58,8 @@ def dissent(runs: FullSizeRuns) -> str:
 def main_answers(results: Results) -> list[str]:
     runs = FullSizeRuns.among(results.rows)
     paragraphs = _paragraphs(rules.apply(rules.DENSE_GRAPH, runs))
-    leaders = further_seeds.answer(
-        further_seeds.LEADERS_QUESTION, MainSeeds({name: runs.runs[name] for name in CONFIGS})
-    )
+    pooled = MainSeeds({name: runs.runs[name] for name in CONFIGS})
+    leaders = further_seeds.answer(further_seeds.LEADERS_QUESTION, pooled)
     if leaders.outcome != rules.WAITING:
         paragraphs.insert(2, f"{further_seeds.LEADERS_QUESTION} {leaders}")
     by_seed = "--details adds the verdicts by seed." if runs.main.further.has_runs else ""
