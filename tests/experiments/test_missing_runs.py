@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-import paper_tables
 from experiments import sparsity
+from experiments.report.layouts import join_tables
 from experiments.report.paper.effect import effect_table
 from experiments.report.rerun import rerun_table
 from experiments.running.configuration import RunConfig
@@ -28,16 +28,20 @@ def record_first(study, folder, count, **selection):
 @pytest.mark.parametrize("study", paper_studies(), ids=lambda study: study.name)
 def test_every_format_of_a_table_counts_the_missing_runs(study, tmp_path):
     planned = record_first(study, tmp_path, 3)
+    table = study.recorded_table(tmp_path, "smoke")
     for layout, width in (("markdown", 7), ("csv", 7), ("latex", 7), ("latex", 3.15)):
-        text = paper_tables.render(study.output, tmp_path, layout, width)
+        text = join_tables({study.output: table}, layout, width)
         assert f"{planned - 3} of {planned} planned runs are missing" in " ".join(text.split())
 
 
 def test_a_complete_table_and_a_table_that_lacks_only_one_seed(tmp_path):
     planned = record_first(sparsity.STUDY, tmp_path / "one less", -1)
-    assert f"1 of {planned} planned runs is missing" in paper_tables.render("paper_sparsity", tmp_path / "one less")
+    assert (
+        f"1 of {planned} planned runs is missing"
+        in sparsity.STUDY.recorded_table(tmp_path / "one less", "smoke").caption
+    )
     record_first(sparsity.STUDY, tmp_path / "all", planned)
-    assert "missing" not in paper_tables.render("paper_sparsity", tmp_path / "all")
+    assert "missing" not in sparsity.STUDY.recorded_table(tmp_path / "all", "smoke").caption
 
 
 def test_the_effect_of_a_setting_counts_the_runs_of_the_rows_that_it_leaves_out(tmp_path):

@@ -25,7 +25,7 @@ from experiments.report.runs import LED, REFERENCE, Experiment, experiment
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
 from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MAIN, MID, MID_SEEDS, Entry, every_method, method
 from experiments.shared.setups.paper import CONTROL, HEADLINE, LONG_SEEDS, MARGIN
-from experiments.study.results import Results, Row
+from experiments.study.results import Results, Row, describe_missing
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 
@@ -93,7 +93,7 @@ def batchnorm(root: Path) -> Table:
         "averaged model, estimated anew": "averaged model, re-estimated statistics",
         "mean of the workers' statistics, less anew": "averaged minus re-estimated",
     }
-    return Table.of(caption(results, note), rows, shown=shown)
+    return Table.of(caption(results, note, describe_missing(results.rows)), rows, shown=shown)
 
 
 def same_graphs(root: Path) -> Table:
