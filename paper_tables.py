@@ -30,6 +30,7 @@ from experiments.report import named
 from experiments.report.cells import Table
 from experiments.report.latex_tables import PAGE_WIDTH
 from experiments.report.layouts import FORMATS, join_tables, layout
+from experiments.report.missing import warn_of_begun_studies, warn_of_incomplete_table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.shared.forked import reporting, run_all
@@ -221,6 +222,10 @@ def main(arguments: list[str] | None = None) -> int:
                 raise ConfigError("--page-width is for LaTeX tables, and must be between 3 and 30 inches")
             found = table_names(name, options.results, paper=options.paper)
             text = render_tables(found, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
+            for each in found:
+                warn_of_incomplete_table(each, options.results)
+            if name == "all":
+                warn_of_begun_studies(recorded_studies(options.results, paper_only=options.paper), options.results)
             if chosen == "csv" and len(found) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)
         if out is None:

@@ -7,11 +7,11 @@ from pathlib import Path
 
 from aldsgd.records.listings import lists
 from aldsgd.support.commands import find
-from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Action, Request
 from experiments.report.captions import listed
+from experiments.report.missing import training_hint
 from experiments.running.configuration import Planned
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
@@ -107,10 +107,8 @@ def _list_long_runs(request: Request) -> None:
 
 def _print_missing_runs(request: Request, study: Study) -> None:
     if missing := request.missing_runs(request.run_list_of(study)):
-        summary = f"Not recorded yet at preset {request.preset}: {amount(len(missing), 'run')}."
-        summary = f"{summary} {_cost_of(missing, request)}".strip()
-        print("", wrapped(f"{summary} To train (or to list, with --list), run:"), sep="\n")
-        print(f"  {request.training_command(request.changes.flags())}")
+        configs, command = [config for *_, config in missing], request.training_command(request.changes.flags())
+        print("", training_hint(configs, request.preset, command, request.execution), sep="\n")
 
 
 def _print_answers(request: Request) -> None:

@@ -18,6 +18,7 @@ from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
 from baselines.discovery import variant_of
 from experiments.report.captions import listed, span
+from experiments.report.missing import warn_of_missing_runs
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.main_result import CONTROL
@@ -96,6 +97,7 @@ class PaperFigure:
         if not recorded.recorded_share:
             command = call(self.study, "--data", "DIR", results=results)
             raise MissingRuns(f"no run of {study.output} is recorded in {results}: train them with {command}")
+        warn_of_missing_runs(study, recorded)
         return self.save(recorded, Path(out) / ".".join(filter(None, (study.output, preset))), width)
 
     def main(self) -> int:
