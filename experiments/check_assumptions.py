@@ -47,12 +47,13 @@ from experiments.cli.checker_inputs import (
     method_option,
     run_probe,
 )
+from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_output import (
     FIGURE_FORMATS,
     as_csv,
     as_labelled_lines,
     as_text,
-    draw_rate_map,
+    plot_rate_map,
     save_figure,
     spell_symbols,
 )
@@ -202,7 +203,7 @@ def build_parser() -> Parser:
         "--report",
         nargs="?",
         type=Path,
-        const=Path("theory_check.html"),
+        const=True,
         default=None,
         metavar="FILE",
         help="write a self-contained page with the table, the graph and a short training on the digits, and the table "
@@ -248,13 +249,11 @@ def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, w
         return
     has_map = checks["weight_range"].method != "none" or not setting.has_leaders
     if has_map and (with_leaders or (setting.sequence is None and setting.method is None)):
-        path = path or Path("contraction_rate.png")
-        draw_rate_map(setting, checks, path)
+        path = save_figure(plot_rate_map(setting, checks), path, default="contraction_rate.png")
     else:
         from figures.paper.graph import plot_groups  # which imports matplotlib
 
-        path = path or Path("groups.png")
-        save_figure(plot_groups(setting), path)
+        path = save_figure(plot_groups(setting), path, default="groups.png")
     print(f"Wrote {path}", file=sys.stderr)
 
 
@@ -266,7 +265,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     probe, timeout = options.pop("probe", None), options.pop("timeout", None)
     if isinstance(figure, Path) and figure.suffix.lower() not in FIGURE_FORMATS:
         raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
-    if report is not None and report.suffix.lower() != ".html":
+    if isinstance(report, Path) and report.suffix.lower() != ".html":
         raise ConfigError("the file for --report must end in .html")
     if timeout is not None and probe is None:
         raise ConfigError("--timeout only applies to --probe")
@@ -305,7 +304,9 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if report is not None:
         from experiments.cli.checker_report import write_report  # which imports matplotlib
 
-        for path in write_report(report, setting, checks, notes=notes, with_verdict=not (options or network)):
+        origin = Origin(sys.argv[1:] if arguments is None else arguments, [probe] if probe else files)
+        named = report if isinstance(report, Path) else None
+        for path in write_report(named, setting, checks, origin, notes=notes, with_verdict=not (options or network)):
             print(f"Wrote {path}", file=sys.stderr)
     is_own_setting = bool(options.keys() - {name for _, name, _ in CONSTANTS} - {"steps"})
     if (strict or is_own_setting) and not (checks["connected"].holds and checks["consensus"].holds):

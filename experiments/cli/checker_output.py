@@ -21,6 +21,7 @@ from aldsgd.theory.setting import Setting
 from experiments.cli.checker_summary import describe_input, summarise, summarise_base
 from experiments.cli.checker_table import VERDICTS, assumed, legend, sections
 from experiments.report.escaping import escape_formula
+from experiments.shared.outputs import write_output
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -149,7 +150,7 @@ def colour_bar_ticks(smallest_rate: float) -> np.ndarray:
     return np.round(1 - spacing * np.arange(math.ceil(span / spacing), -1, -1), 2)
 
 
-def draw_rate_map(setting: Setting, checks: Mapping[str, Check], path: Path) -> None:
+def plot_rate_map(setting: Setting, checks: Mapping[str, Check]) -> "Figure":
     """Draw the contraction rate over alpha and the leaders' total weight, with a star at the chosen setting."""
     from matplotlib import colormaps
     from matplotlib.figure import Figure
@@ -174,11 +175,15 @@ def draw_rate_map(setting: Setting, checks: Mapping[str, Check], path: Path) -> 
     about = [line for topic in setting.describe()[:3] for line in wrap(" ".join(topic.split()), 90, max_lines=2)]
     title = "\n".join([f"Contraction rate with random leaders{estimated}", *about])
     axes.set_title(title, fontsize=9, loc="left", parse_math=False)
-    save_figure(figure, path)
+    return figure
 
 
-def save_figure(figure: "Figure", path: Path) -> None:
-    picture = io.BytesIO()
-    figure.savefig(picture, format=path.suffix[1:].lower(), dpi=150)
-    with writing(path, ": choose another file for --figure"):
+def save_figure(figure: "Figure", path: Path | None, *, default: str) -> Path:
+    """Write a figure to the file that the user has named, or else to the default one. Return the path written."""
+    picture, advice = io.BytesIO(), ": choose another file for --figure"
+    figure.savefig(picture, format=Path(path or default).suffix[1:].lower(), dpi=150)
+    if path is None:
+        return write_output(Path(default), picture.getvalue(), advice)
+    with writing(path, advice):
         replace_file(path, lambda temporary: temporary.write_bytes(picture.getvalue()))
+    return path

@@ -3,7 +3,8 @@
 import base64
 import io
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import takewhile
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,22 +14,29 @@ from matplotlib.figure import Figure
 
 import figures
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import writing
+from aldsgd.support.errors import join_first, writing
 from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.running_step import steps_then_mixes
 from aldsgd.theory.setting import Setting
+from aldsgd.tracking.certified import edits
+from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_summary import method_title, paper_verdict, summarise, summarise_base
 from experiments.cli.checker_table import Row, assumed, legend, sections
 from experiments.report.cells import Table
 from experiments.report.latex_tables import to_latex
+from experiments.shared.outputs import write_output
 from figures import style
 from figures.paper.graph import plot_groups
 from figures.paper.theory_check import ROUNDING, plot_against_prediction
 from figures.sheets import restyled
 
-#: A list of options in parentheses, or a sentence that names an option.
-_ADVICE = re.compile(r" \(--[^)]*\)|(?<=\.) (?:[^.]* )?--[a-z][^.]*\.(?= |$)")
+DEFAULT_FILE = Path("theory_check.html")
+THEOREM = (
+    "The assumptions are those of the standard proofs for decentralized SGD. We have not seen the paper's own theorem "
+    "for AL-DSGD."
+)
+_OPTION = r"(?<![^ (])--[a-z]"
 
 
 class Picture(NamedTuple):
@@ -40,9 +48,79 @@ class Picture(NamedTuple):
 
 
 def write_report(
-    path: Path, setting: Setting, checks: Mapping[str, Check], *, notes: Sequence[str], with_verdict: bool
+    path: Path | None,
+    setting: Setting,
+    checks: Mapping[str, Check],
+    origin: Origin,
+    *,
+    notes: Sequence[str],
+    with_verdict: bool,
 ) -> list[Path]:
-    """Write the page to ``path`` and the LaTeX table beside it, and return both paths."""
+    """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths."""
+
+    def public(text: str) -> str:
+        return without_advice(origin.without_folders(text))
+
+    def public_lines(lines: Iterable[Sequence[str]]) -> list[tuple[str, str]]:
+        return [(label.strip(), shown) for label, text in lines if (shown := public(text.strip()))]
+
+    title, code = _name_subject(setting, origin)
+    headings = {method_title(setting): title}
+    table = {
+        origin.without_folders(headings.get(heading, heading)): [Row(*map(public, row)) for row in rows]
+        for heading, rows in sections(setting, checks).items()
+    }
+    described = public_lines(line.split(":", 1) for line in setting.describe())
+    if not setting.has_leaders and len(table) == 1:
+        described = [(label, text) for label, text in described if label != "Leaders"]
+    assumptions = public_lines(("Assumed", note) for note in (*assumed(setting), *notes))
+    answer = [line for line in summarise(setting, checks).items() if line[0] != "Edited code"]  # the origin has them
+    about_training, curves = _training_pictures(setting, checks)
+    origin_lines = list(origin.describe(code).items())
+    page = _render(
+        title=origin.without_folders(title),
+        paper=paper_verdict(checks) if with_verdict else {},
+        theorem=THEOREM,
+        answer=[*public_lines(answer), *assumptions],
+        base=public_lines(summarise_base(setting, checks).items()),
+        setting=described,
+        origin=origin_lines,
+        sections=table,
+        legend=legend(checks),
+        graph=_graph_picture(setting),
+        about_training=public(about_training),
+        curves=curves,
+    )
+    sentences = [f"{label}: {text}." for label, text in (*origin_lines, *described)]
+    caption = " ".join([THEOREM, *sentences, *(note for _, note in assumptions), legend(checks)])
+    return _write(path, page, _as_latex(table, caption))
+
+
+def _name_subject(setting: Setting, origin: Origin) -> tuple[str, str]:
+    """Return the title of the report, and a description of the code that was checked."""
+    if origin.schedules:
+        names = join_first([name.removeprefix("file:") for name in origin.schedules], 3)
+        code = f"the mixing matrices {'that a probe read from' if setting.probed else 'in'} {names}"
+        if not setting.has_leaders:
+            return f"The schedule of {names}", code
+        title, code = method_title(setting), f"{code}, with AL-DSGD's leaders"
+    else:
+        method = type(setting.algorithm)
+        title, code = method_title(setting), f"{method.__module__}:{method.__qualname__}"
+    return title + " (edited code)" * bool(edits()), code
+
+
+def without_advice(text: str) -> str:
+    """Remove each parenthesis, last clause or sentence that names an option, which a reviewer cannot give."""
+    sentences = []
+    for sentence in re.split(r"(?<=\.) ", re.sub(rf" \([^()]*{_OPTION}[^()]*\)", "", text)):
+        clauses = list(takewhile(lambda clause: not re.search(_OPTION, clause), sentence.split("; ")))
+        if kept := "; ".join(clauses):
+            sentences.append(kept + "." * (kept != sentence and sentence.endswith(".")))
+    return " ".join(sentences)
+
+
+def _render(**values: object) -> str:
     environment = jinja2.Environment(
         loader=jinja2.FileSystemLoader(Path(figures.__file__).with_name("page")),
         autoescape=True,
@@ -50,47 +128,28 @@ def write_report(
         trim_blocks=True,
         lstrip_blocks=True,
     )
-    table = sections(setting, checks)
-    described = [tuple(map(str.strip, line.split(":", 1))) for line in setting.describe()]
-    if not setting.has_leaders and len(table) == 1:
-        described = [(label, text) for label, text in described if label != "Leaders"]
-    about_training, curves = _training_pictures(setting, checks)
-    page = environment.get_template("theory_check.html.jinja").render(
-        title=method_title(setting),
-        paper=paper_verdict(checks) if with_verdict else {},
-        answer=[*summarise(setting, checks).items(), *(("Assumed", note) for note in (*assumed(setting), *notes))],
-        base=summarise_base(setting, checks),
-        setting=described,
-        sections=table,
-        legend=legend(checks),
-        graph=_graph_picture(setting),
-        about_training=about_training,
-        curves=curves,
-    )
-    caption = " ".join([*(f"{label}: {text}." for label, text in described), *assumed(setting), *notes, legend(checks)])
-    files = {path: page, path.with_suffix(".tex"): _as_latex(table, caption)}
-    for file, text in files.items():
-        _write(file, text)
-    return list(files)
+    return environment.get_template("theory_check.html.jinja").render(values)
 
 
-def _write(path: Path, text: str) -> None:
-    with writing(path, ": choose another file for --report"):
-        replace_file(path, lambda temporary: temporary.write_text(text, encoding="utf-8", errors="replace"))
+def _write(path: Path | None, page: str, latex: str) -> list[Path]:
+    advice, content = ": choose another file for --report", page.encode(errors="replace")
+    if path is None:
+        written = write_output(DEFAULT_FILE, content, advice)
+    else:
+        with writing(written := path, advice):
+            replace_file(path, lambda temporary: temporary.write_bytes(content))
+    return [written, write_output((path or DEFAULT_FILE).with_suffix(".tex"), latex.encode(errors="replace"), advice)]
 
 
 def _as_latex(table: Mapping[str, Sequence[Row]], caption: str) -> str:
     lines = []
     for title, rows in table.items():
         lines.append({"Assumption": f"**{title}**", "Holds": "", "Value": ""})
-        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": _for_print(row.value)} for row in rows]
-    title = "Assumptions of the convergence theory"
-    return to_latex(Table.of(_for_print(caption), lines, title=title), "assumptions") + "\n"
-
-
-def _for_print(text: str) -> str:
-    """Remove the advice on options, which the readers of a paper cannot give, and the mark of a missing value."""
-    return _ADVICE.sub("", text.removeprefix("none: "))
+        lines += [
+            {"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value.removeprefix("none: ")}
+            for row in rows
+        ]
+    return to_latex(Table.of(caption, lines, title="Assumptions of the convergence theory"), "assumptions") + "\n"
 
 
 def _as_data_url(figure: Figure) -> str:
