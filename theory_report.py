@@ -9,19 +9,17 @@ To check a graph of your own, use python -m experiments.check_assumptions.
 """
 
 import sys
-from functools import partial
 from pathlib import Path
 
 import aldsgd as aldsgd  # isort: skip  (first, since Ctrl-C then ends in one line)
 
 import paper_tables
-from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 from aldsgd.theory import records
 from experiments.running.command import command
 from experiments.running.options import Parser
-from experiments.shared.outputs import write_output
+from experiments.shared.outputs import write_named, write_output
 from experiments.theory.pages import SCRIPTS
 
 REFERENCE = Path("docs", "theory", "results.md")
@@ -38,18 +36,14 @@ def update_pages(results: Path, out: Path, *, check: bool, is_named: bool) -> in
         page = (folder() / source).read_text(encoding="utf-8")
         text = paper_tables.renew(page, results).encode()
         try:
-            if check:
-                if target.read_bytes() != text:
-                    print(f"theory_report.py: {target} is out of date; run python theory_report.py", file=sys.stderr)
-                    return 1
-            elif (is_named and target == out) or target.resolve() == (folder() / source).resolve():
-                replace_file(target, partial(Path.write_bytes, data=text))
-            else:
-                write_output(target, text)
-        except ConfigError:
-            raise
+            if check and target.read_bytes() != text:
+                print(f"theory_report.py: {target} is out of date; run python theory_report.py", file=sys.stderr)
+                return 1
+            is_chosen = target.resolve() == (folder() / source).resolve() or (is_named and target == out)
         except (OSError, ValueError) as error:  # ValueError: no path at all
             raise ConfigError(f"{target} cannot be used ({getattr(error, 'strerror', error)})") from None
+        if not check:
+            (write_named if is_chosen else write_output)(target, text)
     return 0
 
 

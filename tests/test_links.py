@@ -51,7 +51,7 @@ def test_every_page_that_another_file_names_exists():
         (path, page, anchor)
         for path in sources
         for page, anchor in NAMED_PAGE.findall((ROOT / path).read_text(encoding="utf-8"))
-        if page.lstrip("/") not in NOT_PAGES
+        if page.lstrip("./") not in NOT_PAGES
     ]
     assert len(named) > 30
     broken = [each for each in named if not any(exists(base / each[1], each[2]) for base in (Path(), each[0].parent))]

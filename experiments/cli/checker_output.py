@@ -13,15 +13,14 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.setting import Setting
 from experiments.cli.checker_summary import describe_input, summarise, summarise_base
 from experiments.cli.checker_table import VERDICTS, assumed, legend, sections
 from experiments.report.escaping import escape_formula
-from experiments.shared.outputs import write_output
+from experiments.shared.outputs import write_named, write_output
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -182,8 +181,4 @@ def save_figure(figure: "Figure", path: Path | None, *, default: str) -> Path:
     """Write a figure to the file that the user has named, or else to the default one. Return the path written."""
     picture, advice = io.BytesIO(), ": choose another file for --figure"
     figure.savefig(picture, format=Path(path or default).suffix[1:].lower(), dpi=150)
-    if path is None:
-        return write_output(Path(default), picture.getvalue(), advice)
-    with writing(path, advice):
-        replace_file(path, lambda temporary: temporary.write_bytes(picture.getvalue()))
-    return path
+    return (write_named if path else write_output)(path or Path(default), picture.getvalue(), advice)

@@ -13,8 +13,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 import figures
-from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import join_first, writing
+from aldsgd.support.errors import join_first
 from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.running_step import steps_then_mixes
@@ -25,7 +24,7 @@ from experiments.cli.checker_summary import method_title, paper_verdict, summari
 from experiments.cli.checker_table import Row, assumed, legend, sections
 from experiments.report.cells import Table
 from experiments.report.latex_tables import to_latex
-from experiments.shared.outputs import write_output
+from experiments.shared.outputs import write_named, write_output
 from figures import style
 from figures.paper.graph import plot_groups
 from figures.paper.theory_check import ROUNDING, plot_against_prediction
@@ -133,11 +132,7 @@ def _render(**values: object) -> str:
 
 def _write(path: Path | None, page: str, latex: str) -> list[Path]:
     advice, content = ": choose another file for --report", page.encode(errors="replace")
-    if path is None:
-        written = write_output(DEFAULT_FILE, content, advice)
-    else:
-        with writing(written := path, advice):
-            replace_file(path, lambda temporary: temporary.write_bytes(content))
+    written = write_named(path, content, advice) if path else write_output(DEFAULT_FILE, content, advice)
     return [written, write_output((path or DEFAULT_FILE).with_suffix(".tex"), latex.encode(errors="replace"), advice)]
 
 

@@ -5,6 +5,7 @@ import secrets
 import signal
 import subprocess
 import sys
+import tempfile
 from pathlib import Path
 
 from aldsgd.records.archive import write_archive
@@ -12,6 +13,7 @@ from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.cli.run_lists import complete_runs, plan_command
+from experiments.shared.outputs import write_output
 from experiments.study.definition import Study
 from experiments.study.results import Results
 
@@ -75,6 +77,6 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
     if not finished:
         return None
     add_to_list(folder, listed.name, preset, finished)
-    path = folder / f"{study.name}-{preset}-seed-{seed}.zip"
-    write_archive(folder, path)
-    return path
+    with tempfile.TemporaryDirectory() as temporary:
+        write_archive(folder, path := Path(temporary, f"{study.name}-{preset}-seed-{seed}.zip"))
+        return write_output(folder / path.name, path.read_bytes(), ": make room")

@@ -16,9 +16,17 @@ from aldsgd.support.errors import plain, writing
 LIST_OF_OUTPUTS = ".aldsgd-outputs"
 #: The figures in this folder come with the project, and git has their earlier versions.
 _COMMITTED_FIGURES = installation.folder() / "figures" / "generated"
+_ADVICE = ": choose another with --out"
 
 
-def write_output(path: Path, content: bytes, advice: str = ": choose another with --out") -> Path:
+def write_named(path: Path, content: bytes, advice: str = _ADVICE) -> Path:
+    """Replace a file that the user has named, and return its path. Raises ConfigError if it cannot be written."""
+    with writing(path, advice):
+        replace_file(path, lambda temporary: temporary.write_bytes(content))
+    return path
+
+
+def write_output(path: Path, content: bytes, advice: str = _ADVICE) -> Path:
     """Write a file that the user has not named, and return the path that was written.
 
     If NAME.EXT is the user's file, or another program holds it open, it is kept. The content then goes to

@@ -9,7 +9,7 @@ Exit:     0 when done, 3 when the time is up, 1 when a step failed (see its .fai
 Hardware: one GPU. Its tests and its benchmark have run on an H200, but the whole command only on a simulated GPU.
 """
 
-import os
+import io
 import re
 import subprocess
 import sys
@@ -19,9 +19,11 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from aldsgd.support import attempt
+from aldsgd.support.cache import rename
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
+from experiments.shared.outputs import write_named, write_output
 
 TESTS = (
     "tests/workers/test_stacked.py",
@@ -58,7 +60,7 @@ def finished(words: list[str], log: Path, seconds: float) -> int | None:
             code = subprocess.run([sys.executable, "-m", *words], stdout=file, stderr=file, timeout=seconds).returncode
         except subprocess.TimeoutExpired:
             return None
-    os.replace(part, log)
+    rename(part, log)
     return code
 
 
@@ -68,12 +70,13 @@ def shows_success(log: Path) -> bool:
     return not re.search(r"\d+ (failed|errors?)\b|No module named|no tests ran|ERROR", summary)
 
 
-def pack(folder: Path, out: Path) -> None:
-    """All that was found, without checkpoints, which are large."""
-    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+def pack(folder: Path, out: Path | None) -> Path:
+    """Write an archive of all that was found, without checkpoints, which are large. Return its path."""
+    with zipfile.ZipFile(content := io.BytesIO(), "w", zipfile.ZIP_DEFLATED) as archive:
         for path in sorted(folder.rglob("*")):
-            if path.is_file() and "checkpoints" not in path.parts and path != out:
+            if path.is_file() and "checkpoints" not in path.parts and path.suffix != ".zip":
                 archive.write(path, path.relative_to(folder))
+    return write_named(out, content.getvalue()) if out else write_output(Path("half_hour.zip"), content.getvalue())
 
 
 def main(session: Session) -> None:
@@ -83,7 +86,7 @@ def main(session: Session) -> None:
                    help="folder for runs and logs (default: my_results/half_hour)")  # fmt: skip
     p.add_argument("--data", help="folder of the data sets (default: $ALDSGD_DATA, else ./data)")
     p.add_argument("--download", action="store_true", help="download CIFAR-10 if it is not in that folder")
-    p.add_argument("--out", default="half_hour.zip", help="archive of all results (default: half_hour.zip)")
+    p.add_argument("--out", type=Path, help="archive of all results (default: half_hour.zip)")
     p.add_argument("--pretend", action="store_true", help="do a small dry run on the simulated GPU of the tests")
     options = p.parse_args()
     if not 0 < options.minutes < 1e4:
@@ -92,7 +95,7 @@ def main(session: Session) -> None:
 
     if not (options.pretend or torch.cuda.is_available()):
         raise ConfigError("torch finds no CUDA device; --pretend tries everything without one")
-    folder, out = Path(options.results), Path(options.out)
+    folder = Path(options.results)
     folder.mkdir(parents=True, exist_ok=True)
 
     def run_step(name: str, words: list[str]) -> int:
@@ -117,7 +120,7 @@ def main(session: Session) -> None:
             attempt.record_progress()
             log.with_suffix(".failed.log").unlink(missing_ok=True)
         elif (name, code) != ("grid", UNFINISHED):  # for pytest, that exit code is an internal error
-            log.replace(log.with_suffix(".failed.log"))  # so that the next call tries the step again
+            rename(log, log.with_suffix(".failed.log"))  # so that the next call tries the step again
             return FAILED
         return code
 
@@ -127,7 +130,7 @@ def main(session: Session) -> None:
             print(f"{name}: not started, because the checks have not passed")
             continue
         codes[name] = run_step(name, words)
-        pack(folder, out)
+        out = pack(folder, options.out)
     print(f"everything is in {out}")
     session.end(FAILED if FAILED in codes.values() else max(codes.values()))
 

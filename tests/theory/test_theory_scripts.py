@@ -175,7 +175,7 @@ def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monke
             assert theory_report.main([*arguments, "--check"]) == 1
             assert f"{path} is out of date; run python theory_report.py" in capsys.readouterr().err
         path.write_bytes(whole)
-    assert theory_report.main([*arguments[:3], str(tmp_path)]) == 2 and "cannot be used" in capsys.readouterr().err
+    assert theory_report.main([*arguments[:3], str(tmp_path)]) == 2 and "cannot be written" in capsys.readouterr().err
 
 
 def test_one_script_is_judged_by_itself(results, tmp_path, capsys):
