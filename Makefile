@@ -93,7 +93,9 @@ no_python = aldsgd needs Python 3.13 or later, and none was found; install $(PRE
 advice = $(shell $(or $(any_python),$(error $(no_python))) -I aldsgd/support/make_environment.py $(VENV) $(PYTHONS) \
 	--python $(call quoted,PYTHON) --torch $(call quoted,TORCH) || echo "remove $(VENV) and run make again")
 stop_with = $(if $(1),$(error $(1)))
-is_dry_run = $(findstring n,$(firstword -$(MAKEFLAGS)))
+# The first word of MAKEFLAGS has the one-letter flags. Without any, macOS's make 3.81 puts a variable there.
+first_flags = $(firstword -$(MAKEFLAGS))
+is_dry_run = $(if $(findstring =,$(first_flags)),,$(findstring n,$(first_flags)))
 
 # A failed recipe would end with make's "Error 1". $(error) makes the remedy the last line instead.
 .PHONY: $(VENV)/installed
