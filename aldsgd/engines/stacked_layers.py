@@ -169,7 +169,8 @@ class Layer(nn.Module):
     def wide(self, x: Tensor) -> Tensor:
         """Any layer but a linear one on (samples, n x channels, ...), the workers' channels side by side."""
         first, n = self.first, self.stack.n
-        weight, bias = [None if part is None else part.flatten(0, 1) for part in self.own()]
+        # With one channel these are strided views, which BatchNorm's backward pass would read as if they were not.
+        weight, bias = [None if part is None else part.flatten(0, 1).contiguous() for part in self.own()]
         if isinstance(first, nn.Conv2d):
             stride = first.stride
             if x.device.type == "cpu" and first.kernel_size == (1, 1) and not any(first.padding):
