@@ -40,6 +40,7 @@ from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
 from experiments.running.cost import by_seed, format_costs
+from experiments.running.download_hint import print_download_hint
 from experiments.running.forecast import missing_runs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
@@ -149,6 +150,7 @@ def main(session: Session) -> None:
     if options.list or not missing:
         print(format_costs(by_seed([config for _, _, config in missing]), how, measure=options.measure))
     if options.list or not runs:
+        print_download_hint(configs, how)
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
     last = {own[-1].name for own in plans.values()}

@@ -30,6 +30,7 @@ from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
 from experiments.running.cost import format_costs
+from experiments.running.download_hint import print_download_hint
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
@@ -114,6 +115,8 @@ def main(session: Session) -> None:
     how = execution(options)
     folder = str(how.results)
     lines = of_present_code(chosen_lines(options), folder)
+    if options.list or options.compare:
+        print_download_hint((config for _, _, config in lines), how)
     if options.compare:  # runs from another machine would differ in more than their precision
         return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
@@ -121,7 +124,8 @@ def main(session: Session) -> None:
     print_heading(f"Preset {options.preset}", [config for _, _, config in lines])
     print_edits(config for _, _, config in lines)
     if not options.list:
-        runs = lacking_runs(grid_runs(lines, folder), recorded)
+        if not (runs := lacking_runs(grid_runs(lines, folder), recorded)):
+            print_download_hint((config for _, _, config in lines), how)
         # The table `paper_grid` is made from this list, and ``pack`` finds the runs by it.
         usual = grid(options.preset, link=options.link)
         further = grid(options.preset, seeds=options.seeds, link=options.link) if options.seeds else []

@@ -38,17 +38,18 @@ def download(name: str, root: Path, verify: Callable[[Path], None]) -> Path:
     print(f"downloading {name} from {endpoint} into {root}", file=sys.stderr, flush=True)
     os.environ.setdefault("HF_HUB_DISABLE_TELEMETRY", "1")
     fetch = package("huggingface_hub", "downloading").hf_hub_download
-    transferred = False
+    transferred, wanted = False, ""
     try:
         for file in FILES:
+            wanted = f"{file} from {endpoint}/datasets/{repository}/resolve/main/{folder}/{file}"
             fetch(repository, f"{folder}/{file}", repo_type="dataset", local_dir=staging, endpoint=endpoint)
-        transferred = True
+        transferred, wanted = True, f"{name} from {endpoint}"
         verify(staging / folder)
         if os.path.lexists(target):  # a damaged copy, which is not ours to delete
             target = target.with_name(f"{target.name}-{uuid.uuid4().hex[:8]}")
         rename(staging / folder, target)
     except Exception as error:  # the versions of huggingface_hub use different HTTP clients, each with its own errors
-        raise ConfigError(f"{endpoint}: {one_line(error)}") from None
+        raise ConfigError(f"could not fetch {wanted} ({one_line(error)})") from None
     finally:
         if transferred or not (staging / folder / FILES[0]).exists():
             discard_partial(name, root)

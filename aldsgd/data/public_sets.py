@@ -11,9 +11,10 @@ import numpy as np
 from aldsgd.data import formats, hub
 from aldsgd.data.catalogue import DatasetInfo
 from aldsgd.data.copies import Copy, find_copies
+from aldsgd.data.downloads import downloading
 from aldsgd.data.formats import ADVICE, Samples
 from aldsgd.data.sample_order import SPLITS, Split, in_standard_order, reference_of, standard_labels
-from aldsgd.data.torchvision_sets import fetch, fetching
+from aldsgd.data.torchvision_sets import fetch
 from aldsgd.support.errors import ConfigError
 
 
@@ -48,7 +49,7 @@ def obtain(name: str, source: DatasetInfo, root: Path, download: bool) -> Checke
     except ConfigError:
         if not download or not (source.torchvision_class or source.repository):
             raise
-    with fetching(source.torchvision_class or name, root):
+    with downloading(source.torchvision_class or name, root):
         with suppress(ConfigError):
             return find(name, source, root)  # another process may have downloaded it while this one waited
         if hub.offers(name):
@@ -58,7 +59,7 @@ def obtain(name: str, source: DatasetInfo, root: Path, download: bool) -> Checke
             except ConfigError as error:
                 if not source.torchvision_class:
                     raise
-                warnings.warn(f"the download from {error}; trying torchvision's source instead", stacklevel=2)
+                warnings.warn(f"{error}; trying torchvision's source instead", stacklevel=2)
         if source.torchvision_class:
             fetch(source, root)
     hub.discard_partial(name, root)

@@ -6,7 +6,7 @@ The plays are in the public domain; Andrej Karpathy put them together for char-r
 import hashlib
 from pathlib import Path
 
-from aldsgd.data.torchvision_sets import fetching
+from aldsgd.data.downloads import download_file, downloading
 from aldsgd.support.errors import ConfigError
 
 NAME = "tinyshakespeare"
@@ -19,11 +19,8 @@ def text(root: Path, download: bool) -> Path:
     there is none, or another text."""
     path = root / f"{NAME}.txt"
     if download and not path.exists():
-        from torchvision.datasets.utils import download_url
-
-        with fetching(NAME, root):
-            if not path.exists():
-                download_url(URL, str(root), path.name)
+        with downloading(NAME, root):
+            download_file([URL], path, "sha256", SHA256)
     if not path.is_file():
         raise ConfigError(
             f"no {NAME} data in {root}: {path.name} is not there; fetch it with --download, or name another folder "

@@ -1,44 +1,35 @@
 """The data sets that torchvision can fetch, as it lays out their files."""
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import numpy as np
 
 from aldsgd.data.catalogue import DatasetInfo
+from aldsgd.data.downloads import download_file
 from aldsgd.support.errors import ConfigError, one_line
 
 
-@contextmanager
-def fetching(name: str, root: Path) -> Iterator[None]:
-    """Inside, torchvision fetches a data set into the folder ``root``. Raises ConfigError where it cannot."""
-    from aldsgd.records.sharing import locked  # training does not need it
-
-    try:
-        root.mkdir(parents=True, exist_ok=True)
-        with locked(root / f".{name}.downloading"):  # one process downloads, and the others find the files there
-            yield
-    except (PermissionError, FileExistsError, NotADirectoryError) as error:
-        raise ConfigError(
-            f"{name} cannot be downloaded into {root} ({one_line(error)}): name another folder with --data"
-        ) from error
-    except (OSError, RuntimeError) as error:
-        raise ConfigError(
-            f"torchvision could not fetch {name} into {root} ({one_line(error)}): "
-            f"check the connection, or bring the data by hand"
-        ) from error
-
-
 def fetch(source: DatasetInfo, root: Path) -> None:
-    """Download a data set with torchvision, which checks the files. Call it inside ``fetching``."""
+    """Download the files that torchvision lists for a data set, and let it unpack them.
+
+    torchvision's own transfer has no timeout, and leaves a wrong file behind.
+    """
     from torchvision import datasets
 
-    if source.torchvision_class == "SVHN":
-        for split in ("train", "test"):
-            datasets.SVHN(root / source.torchvision_folder, split, download=True)
-    else:
-        getattr(datasets, source.torchvision_class)(root, download=True)
+    kind, folder = getattr(datasets, source.torchvision_class), root / source.torchvision_folder
+    if issubclass(kind, datasets.SVHN):
+        for url, file, md5 in (kind.split_list[split] for split in ("train", "test")):
+            download_file([url], folder / file, "md5", md5)
+        return
+    if issubclass(kind, datasets.CIFAR10):
+        download_file([kind.url], root / kind.filename, "md5", kind.tgz_md5)
+    elif issubclass(kind, datasets.MNIST):
+        for file, md5 in kind.resources:
+            download_file([mirror + file for mirror in kind.mirrors], folder / file, "md5", md5)
+    try:
+        kind(root, download=True)
+    except RuntimeError as error:
+        raise ConfigError(f"torchvision could not fetch {source.title} into {root}: {one_line(error)}") from None
 
 
 def from_torchvision(source: DatasetInfo, root: Path) -> tuple[list[np.ndarray], tuple[str, ...] | None]:

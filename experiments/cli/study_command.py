@@ -11,6 +11,7 @@ from experiments.cli.request import Action, Request, read_request
 from experiments.cli.run_lists import add_list_options
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
+from experiments.running.download_hint import print_download_hint
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.shared.forked import reporting
 from experiments.study.catalogue import has_extended
@@ -66,6 +67,8 @@ def run_study(study: Study, description: str, session: Session, **defaults: obje
     with figure_style(options) as options.figure_width:
         with reporting():
             request = read_request(study, options)
+        if request.action is not Action.TRAIN and request.execution.download:
+            print_download_hint((config for *_, config in request.run_lists[0].runs), request.execution)
         # Each action loads only its own code, so that showing a recorded table is quick.
         if request.action is Action.LIST:
             from experiments.cli.listing import print_plan

@@ -11,6 +11,7 @@ from experiments.cli.showing import announce, show_request
 from experiments.cli.training import check_data_folder, train
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
+from experiments.running.download_hint import print_download_hint
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
 from experiments.running.record import named_code
@@ -23,6 +24,7 @@ def train_and_show(request: Request, session: Session) -> None:
     if not _needs_runner(request):
         announce(request)
         print(NOTHING_TO_TRAIN)
+        print_download_hint((config for *_, config in request.run_lists[0].runs), request.execution)
         show_request(request)
         return
     if request.execution.device != "cpu":

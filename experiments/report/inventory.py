@@ -89,7 +89,7 @@ def catalogue(root: Path) -> Table:
 WORDS = {
     "run": " --graph ring --workers 12", "all": " --list", "pack": " --results my_results", "paper_grid": " --list",
     "half_hour": " --data DIR", "referee": " --data DIR", "soak": " --results my_soak",
-    "recount": " --results my_results",
+    "recount": " --results my_results", "download": " --data DIR",
 }  # fmt: skip
 
 

@@ -22,7 +22,7 @@ from experiments.study.definition import MIN_SHARE, Study
 from experiments.study.listed_study import ListedStudy
 
 #: Commands that work on the studies, and so are none themselves.
-ENTRY_POINTS = ("experiments.all", "experiments.run", "figures.all", "paper_tables")
+ENTRY_POINTS = ("experiments.all", "experiments.download", "experiments.run", "figures.all", "paper_tables")
 #: The table of a script that defines none.
 DEFAULT_TABLE = "experiments.report.columns:methods"
 #: The default results folder, in the working directory.

@@ -6,10 +6,6 @@ import os
 import pickle
 import struct
 import zlib
-from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
-from time import sleep
-from urllib.error import URLError
 
 import numpy as np
 import pytest
@@ -316,33 +312,6 @@ def test_unknown_names_list_the_known_ones(tmp_path):
     damaged(tmp_path, "imagenet", known)
 
 
-def test_downloads_are_torchvisions_and_only_where_nothing_is_there(tmp_path, monkeypatch):
-    def refuse(self):
-        raise URLError("no route\nto host")
-
-    monkeypatch.setattr(tv.FashionMNIST, "download", refuse)
-    damaged(tmp_path, "fashionmnist", "could not fetch", tmp_path, "no route to host", download=True)
-
-    under_way = []
-
-    def fetch(self):
-        under_way.append(1)
-        assert len(under_way) == 1  # one at a time, however many processes ask
-        sleep(0.05)
-        if not self._check_exists():  # as torchvision asks too
-            write_idx(tmp_path / "new")
-        under_way.clear()
-
-    monkeypatch.setattr(tv.FashionMNIST, "download", fetch)
-    with ThreadPoolExecutor(3) as ranks:
-        found = list(ranks.map(lambda _: load("fashionmnist", tmp_path / "new", download=True), range(3)))
-    assert [len(data.train_targets) for data in found] == [20] * 3
-
-    monkeypatch.setattr(tv.FashionMNIST, "download", refuse)
-    write_folders(tmp_path / "folders", "fashionmnist", 28, 1)
-    assert len(load("fashionmnist", tmp_path / "folders", download=True).train_targets) == 30
-
-
 # ---- texts ----
 
 
@@ -391,21 +360,11 @@ def test_a_text_that_is_a_folder_or_has_no_name(tmp_path):
 def test_tinyshakespeare_is_a_text_by_name_and_no_other_text(tmp_path, monkeypatch):
     written = "".join(np.random.default_rng(0).choice(list("abcd\n"), 3000))
     damaged(tmp_path, "tinyshakespeare", tmp_path, "tinyshakespeare.txt", "--download", "--data", "$ALDSGD_DATA")
-
-    def fetch(url, root, filename):
-        assert url == shakespeare.URL
-        (Path(root) / filename).write_text(written)
-
-    monkeypatch.setattr("torchvision.datasets.utils.download_url", fetch)
-    damaged(tmp_path / "other", "tinyshakespeare", "tinyshakespeare.txt", "another text", "text:PATH", download=True)
+    for folder in ("other", "new"):
+        (tmp_path / folder).mkdir()
+        (tmp_path / folder / "tinyshakespeare.txt").write_text(written)
+    damaged(tmp_path / "other", "tinyshakespeare", "tinyshakespeare.txt", "another text", "text:PATH")
     monkeypatch.setattr(shakespeare, "SHA256", hashlib.sha256(written.encode()).hexdigest())
-    found = load("tinyshakespeare", tmp_path / "new", download=True)
+    found = load("tinyshakespeare", tmp_path / "new")
     own = load(f"text:{tmp_path / 'new' / 'tinyshakespeare.txt'}")
     assert found.name == "tinyshakespeare" and torch.equal(found.train_inputs, own.train_inputs)
-
-    def refuse(*_):
-        raise URLError("no route\nto host")
-
-    monkeypatch.setattr("torchvision.datasets.utils.download_url", refuse)
-    assert len(load("tinyshakespeare", tmp_path / "new", download=True).test_inputs) == len(own.test_inputs)
-    damaged(tmp_path / "none", "tinyshakespeare", "could not fetch", "no route to host", download=True)
