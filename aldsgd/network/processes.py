@@ -18,7 +18,7 @@ from aldsgd.graphs.links import Broadcast, Reduce
 from aldsgd.network.messages import Crossing, SharedNeighbourhood
 from aldsgd.network.nonfinite import all_finite, finite_rows, waits
 from aldsgd.network.one_process import LocalNetwork, column_blocks, mix_finite, square_distance, timed
-from aldsgd.network.world import World, complete
+from aldsgd.network.world import World, complete, finish
 from aldsgd.support.errors import ConfigError
 
 #: Up to this many parameters, copying a model and its loss into one message is cheaper than a second round trip.
@@ -304,7 +304,7 @@ class ProcessNetwork(LocalNetwork):
     def _wait(self, flight) -> None:
         for work, peers in flight:
             with self.world.names(lambda peers=peers: self.world.called(peers), self.step):
-                work.wait(self.world.limit) if self.world.limit and self.device.type == "cpu" else work.wait()
+                work.wait(self.world.limit) if self.world.limit and self.device.type == "cpu" else finish(work)
 
     @timed
     def average(self, models):

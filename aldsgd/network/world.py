@@ -35,6 +35,9 @@ TIMEOUT = 300.0
 BEAT, LISTEN = 0.5, 2.0
 # The timer fires so many seconds after the timeout, so that torch can raise an ordinary error first.
 _GRACE_SECONDS = 5.0
+BLOCKING_WAIT = "TORCH_NCCL_BLOCKING_WAIT"
+# For so many seconds, a process asks without a pause whether NCCL has finished.
+_SPIN_SECONDS = 0.005
 # How gloo, NCCL and the store put it that the other end is gone.
 LOST = re.compile(
     r"connection (was )?(likely )?(closed|reset|refused|aborted)|closed by peer|broken pipe|time[ds]? ?out|pair closure"
@@ -455,7 +458,7 @@ def connected(world: World, device: str) -> World:
     cuda = world.device.startswith("cuda")
     if cuda:
         # Only a wait that blocks can fail here, where it can say what it waited for; else NCCL's watchdog aborts.
-        os.environ.setdefault("TORCH_NCCL_BLOCKING_WAIT", "1")
+        os.environ.setdefault(BLOCKING_WAIT, "1")
     with world.names(world.silent):
         routes = [Route(*json.loads(world._store.get(f"route/{rank}"))) for rank in range(world.size)]
         if addresses := outward(routes):
@@ -503,4 +506,16 @@ def complete(collective: Callable[..., Any], *arguments: Any) -> None:
 
     With TORCH_NCCL_BLOCKING_WAIT only ``wait`` enforces the timeout, and NCCL's synchronous collectives never call it.
     """
-    collective(*arguments, async_op=True).wait()
+    finish(collective(*arguments, async_op=True))
+
+
+def finish(work: "dist.Work") -> None:
+    """Wait for a message or a collective, without the delay of TORCH_NCCL_BLOCKING_WAIT.
+
+    That mode checks for the end only once a millisecond. A step waits several times, and takes a few milliseconds.
+    """
+    if os.environ.get(BLOCKING_WAIT) == "1" and dist.get_backend() == "nccl":
+        deadline = time.perf_counter() + _SPIN_SECONDS
+        while not work.is_completed() and time.perf_counter() < deadline:
+            pass
+    work.wait()

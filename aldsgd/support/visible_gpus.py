@@ -1,16 +1,48 @@
-"""Find the NVIDIA GPUs that this process may use. This module imports no torch, and does not initialise CUDA."""
+"""Find the NVIDIA GPUs that this process may use, and the idle ones. This imports no torch, and does not start CUDA."""
 
+import math
 import os
 import re
 import subprocess
+import sys
 from contextlib import suppress
-from itertools import takewhile
+from dataclasses import dataclass, replace
+from itertools import islice, takewhile
 from pathlib import Path
+
+from aldsgd.support import gpu_claims
 
 #: The variable that selects GPUs for a process, by their numbers or their UUIDs.
 VISIBLE = "CUDA_VISIBLE_DEVICES"
 _GPU_NAME = re.compile(r"\+?\d|GPU-|MIG-")
 _DEVICE_FILES = Path("/dev")
+_ORDER, _BY_BUS = "CUDA_DEVICE_ORDER", "PCI_BUS_ID"
+#: A GPU is idle below this load in percent, and if it holds no more than a desktop does: a fifth of its memory, or on a
+#: small card up to 2 GiB and less than half.
+IDLE_LOAD, IDLE_SHARE, DESKTOP_BYTES = 25, 0.2, 2 * 2**30
+#: A CUDA context takes more than this, and a GPU in exclusive mode allows only one.
+_CONTEXT_BYTES = 100 * 2**20
+
+
+@dataclass(frozen=True)
+class Gpu:
+    """A GPU that this process may use. The defaults hold where nvidia-smi says nothing.
+
+    Attributes:
+        name: What CUDA_VISIBLE_DEVICES calls it.
+        number: What torch calls it in this process.
+        uuid: Empty if it is unknown.
+        model: Such as "NVIDIA H200".
+        load: The share of time in which it computes, in percent.
+    """
+
+    name: str
+    number: int = 0
+    uuid: str = ""
+    model: str = ""
+    load: float = 0.0
+    free_bytes: float = math.inf
+    is_idle: bool = True
 
 
 def ask_nvidia_smi(*options: str) -> str:
@@ -52,19 +84,66 @@ def allowed_gpus(count: int) -> list[str]:
     return allocated if len(allocated) < count else numbers
 
 
-def idle_gpus() -> list[int]:
-    """Return torch's numbers of the GPUs that this process may use, except those with half their memory in use."""
-    names = allowed_gpus(machine_gpu_count())
-    query = "--query-gpu=index,uuid,memory.used,memory.total", "--format=csv,noheader,nounits"
-    busy = [
-        (number, uuid)
-        for number, uuid, used, total in re.findall(
-            r"^(\d+), (\S+), (\d+), (\d+)$", ask_nvidia_smi(*query) if names else "", re.MULTILINE
+def reported_cards() -> list[Gpu]:
+    """Return what nvidia-smi reports of each card, under its own numbers."""
+    query = "--query-gpu=index,uuid,utilization.gpu,memory.used,memory.total,compute_mode,name"
+    answer, cards = ask_nvidia_smi(query, "--format=csv,noheader,nounits"), []
+    for index, uuid, *numbers, mode, model in re.findall(r"^(\d+)" + 5 * r", ([^,]*)" + r", (.*)$", answer, re.M):
+        load, used, total = (float(text) if text.isdecimal() else 0.0 for text in numbers)  # else "[N/A]"
+        used, total = used * 2**20, total * 2**20 or math.inf
+        most = (
+            _CONTEXT_BYTES if mode.startswith("Exclusive") else max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
         )
-        if 2 * int(used) >= int(total)
-    ]
-    return [
-        index if VISIBLE in os.environ else int(name)
-        for index, name in enumerate(names)
-        if not any(name == number or uuid.startswith(name) for number, uuid in busy)
-    ]
+        is_idle = load < IDLE_LOAD and used < most and mode != "Prohibited"
+        cards.append(Gpu(index, 0, uuid if uuid.startswith("GPU-") else "", model, load, total - used, is_idle))
+    return cards
+
+
+def number_gpus_by_bus(cards: list[Gpu]) -> bool:
+    """Make CUDA number the cards as nvidia-smi does, if it is safe to. Return whether the two agree.
+
+    By default, CUDA puts the fastest of unequal cards first. It reads the order once, when it starts.
+    """
+    if os.environ.get(_ORDER) == _BY_BUS or len({card.model for card in cards}) < 2:
+        return True
+    has_started = (torch := sys.modules.get("torch")) and torch.cuda.is_initialized()
+    if has_started or VISIBLE in os.environ:  # the user's numbers would mean other cards
+        return False
+    os.environ[_ORDER] = _BY_BUS
+    return True
+
+
+def ranked_gpus(count: int | None = None) -> list[Gpu]:
+    """Return the GPUs that this process may use: the idle ones first, and among these the one with most free memory.
+
+    ``count`` is the number of GPUs that torch sees, if that is known. A GPU that another of our commands has claimed
+    is not idle, and one that this process has claimed is.
+    """
+    if not (names := allowed_gpus(machine_gpu_count() if count is None else count)):
+        return []
+    cards, gpus = reported_cards(), []
+    numbers_agree = number_gpus_by_bus(cards)
+    for position, name in enumerate(names):
+        if name.isdecimal() and not numbers_agree:  # it may be any of the cards
+            free_bytes = min((card.free_bytes for card in cards), default=math.inf)
+            gpu = Gpu(name, free_bytes=free_bytes, is_idle=all(card.is_idle for card in cards))
+        else:
+            gpu = next((card for card in cards if name == card.name or card.uuid.startswith(name)), Gpu(name))
+        is_idle = gpu_claims.is_ours(gpu.uuid) or gpu.is_idle and not gpu_claims.is_claimed(gpu.uuid)
+        gpus.append(replace(gpu, name=name, number=position if VISIBLE in os.environ else int(name), is_idle=is_idle))
+
+    def rank(gpu: Gpu) -> tuple:
+        gigabytes = round(gpu.free_bytes / 2**30, 0)  # so that a few MiB do not change the order
+        return not gpu_claims.is_ours(gpu.uuid), not gpu.is_idle, 0.0 if gpu.is_idle else gpu.load, -gigabytes
+
+    return sorted(gpus, key=rank)
+
+
+def idle_gpus() -> list[int]:
+    """Return torch's numbers of the idle GPUs, the best first."""
+    return [gpu.number for gpu in ranked_gpus() if gpu.is_idle]
+
+
+def claim_idle_gpus(gpus: list[Gpu], most: int) -> list[Gpu]:
+    """Claim up to ``most`` of these GPUs for this process, the first idle ones, and return them."""
+    return list(islice((gpu for gpu in gpus if gpu.is_idle and gpu_claims.claim(gpu.uuid)), most))

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.visible_gpus import idle_gpus
+from aldsgd.support.visible_gpus import claim_idle_gpus, ranked_gpus
 from experiments.running.arithmetic import Partners
 from experiments.running.configuration import Planned
 from experiments.running.estimate import on_gpu
@@ -46,11 +46,14 @@ def prefers_gpu(jobs: Sequence[Job], execution: Execution) -> bool:
 
 def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:
     """Return the execution on an idle GPU if the rule above applies, and otherwise as it is."""
-    if not prefers_gpu(jobs, execution) or not (idle := idle_gpus()):
+    if not prefers_gpu(jobs, execution):
         return execution
-    chosen = replace(execution, device=f"cuda:{idle[0]}")
+    on_a_gpu = replace(execution, device="cuda")
+    large_enough = [gpu for gpu in ranked_gpus() if gpu.free_bytes >= max(job.memory(on_a_gpu) for job in jobs)]
     whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late
-    return chosen if place(whole, chosen).seconds < place(whole, execution).seconds else execution
+    is_faster = large_enough and place(whole, on_a_gpu).seconds < place(whole, execution).seconds
+    claimed = claim_idle_gpus(large_enough, 1) if is_faster else []
+    return replace(execution, device=f"cuda:{claimed[0].number}") if claimed else execution
 
 
 def has_unusable_gpu(execution: Execution) -> bool:

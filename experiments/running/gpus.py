@@ -1,13 +1,27 @@
 """Choose the GPUs of a command, and report those that cannot work or will stay idle. Importing this loads no torch."""
 
+import math
 import os
 import re
+import warnings
 from contextlib import suppress
 from dataclasses import replace
 
 from aldsgd.engines import ENGINES
+from aldsgd.support import gpu_claims
 from aldsgd.support.errors import ConfigError, amount, plain
-from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, idle_gpus, machine_gpu_count, mig_slices
+from aldsgd.support.visible_gpus import (
+    VISIBLE,
+    Gpu,
+    allowed_gpus,
+    claim_idle_gpus,
+    idle_gpus,
+    machine_gpu_count,
+    mig_slices,
+    number_gpus_by_bus,
+    ranked_gpus,
+    reported_cards,
+)
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
@@ -17,7 +31,7 @@ CPU_ENGINES = [name for name, engine in ENGINES.items() if "cuda" not in engine.
 
 
 def with_working_gpus(execution: Execution) -> Execution:
-    """Return the execution with the GPUs that ``--gpus`` stands for. Call this before printing any plan.
+    """Return the execution with the GPUs that ``--gpus`` or "cuda" stands for. Call this before printing any plan.
 
     It imports torch if a GPU was asked for, but opens no CUDA context.
 
@@ -35,35 +49,67 @@ def with_working_gpus(execution: Execution) -> Execution:
     with signals_as_exceptions():
         if execution.gpus is not None:
             return replace(execution, gpu_names=_choose_gpus(execution.gpus))
+        if execution.device == "cuda" and launched() == 1:
+            execution = _with_best_gpu(execution)
         _check_device(execution)
     return execution
+
+
+def _with_best_gpu(execution: Execution) -> Execution:
+    """Return the execution on an idle GPU, or else on the least busy one."""
+    gpus = ranked_gpus()
+    chosen = claim_idle_gpus(gpus, 1) or gpus
+    return replace(execution, device=f"cuda:{chosen[0].number}") if len(gpus) > 1 else execution
 
 
 def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
     from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
 
+    number_gpus_by_bus(reported_cards())  # before CUDA starts
     count = working_gpu_count(f"--gpus {wanted}")
     _check_separable(wanted)
-    names = allowed_gpus(count)
-    if not names:
+    if not (gpus := ranked_gpus(count)):
         raise ConfigError(
             f"--gpus {wanted} cannot be used: this Slurm job has no GPUs; submit it with --gpus-per-node N, or name "
             f"them in {VISIBLE} if Slurm does not manage the GPUs of this cluster"
         )
-    if isinstance(wanted, int):
-        if wanted > len(names):
-            raise ConfigError(
-                f"--gpus {wanted} cannot be used: {_describe_limit()} {amount(len(names), 'GPU')}; use --gpus all"
-            )
-        names = names[:wanted]
-    for name in names:
-        check_gpu_build(device_of_gpu(name))
-    return tuple(names)
+    if isinstance(wanted, int) and wanted > len(gpus):
+        raise ConfigError(
+            f"--gpus {wanted} cannot be used: {_describe_limit()} {amount(len(gpus), 'GPU')}; use --gpus all"
+        )
+    most = wanted if isinstance(wanted, int) else len(gpus)
+    chosen = claim_idle_gpus(gpus, most)
+    busy = [gpu for gpu in gpus if gpu not in chosen][: most - len(chosen)]
+    if busy:
+        is_shared = wanted != "all" or not chosen
+        chosen += busy if is_shared else []
+        names = ", ".join(gpu.name for gpu in busy)
+        verb = "shares" if is_shared else "leaves out"
+        warnings.warn(f"--gpus {wanted} {verb} {amount(len(busy), 'busy GPU')} ({names})", stacklevel=2)
+    for gpu in chosen:
+        check_gpu_build(f"cuda:{gpu.number}")
+    return tuple(gpu.name for gpu in chosen)
 
 
-def device_of_gpu(name: str) -> str:
-    """Return torch's name of a GPU that ``--gpus`` has chosen."""
-    return f"cuda:{allowed_gpus(4096).index(name) if VISIBLE in os.environ else name}"
+def _chosen_gpus(execution: Execution) -> list[Gpu]:
+    """Return the present state of the GPUs that ``--gpus`` has chosen, in their order."""
+    gpus = {gpu.name: gpu for gpu in ranked_gpus()} if execution.gpu_names else {}
+    return [gpus.get(name, Gpu(name)) for name in execution.gpu_names]
+
+
+def first_device(execution: Execution) -> str:
+    """Return torch's name of the command's device, or of the first of its GPUs."""
+    return next((f"cuda:{gpu.number}" for gpu in _chosen_gpus(execution)), execution.device)
+
+
+def free_gpu_memory(execution: Execution) -> float:
+    """Return the bytes that are free on each of the GPUs that ``--gpus`` has chosen; infinity if that is unknown."""
+    return min((gpu.free_bytes for gpu in _chosen_gpus(execution)), default=math.inf)
+
+
+def release_unused_gpus(execution: Execution, *, used: int) -> None:
+    """Leave all but the first GPUs of ``--gpus`` to other commands."""
+    gpu_claims.release([gpu.uuid for gpu in _chosen_gpus(execution)[used:]])
 
 
 def _check_separable(wanted: int | str) -> None:
@@ -112,16 +158,17 @@ def idle_gpus_note(execution: Execution, *, used: int) -> str:
     """Return a line about the GPUs that a command leaves idle, or "". With ``--gpus``, it has ``used`` so many."""
     if execution.gpus is not None:
         count = expected_gpu_count(execution)
-        cause = "a run's workers are divided evenly among GPUs, and custom or asynchronous runs stay on one"
+        cause = "its runs cannot be spread over more, or would not be faster"
         return f"note: this command uses only {used} of the {count} GPUs, because {cause}" if used < count else ""
     if on_gpu(execution) and launched() > 1:
         return ""
     if on_gpu(execution):
-        count = len(allowed_gpus(machine_gpu_count()))
-        return f"note: this command uses only 1 of the {count} GPUs here; --gpus all uses them all" if count > 1 else ""
+        count = len(idle_gpus())
+        return f"note: this command uses only 1 of the {count} idle GPUs; --gpus all uses them all" if count > 1 else ""
     if not (idle := idle_gpus()):
-        return ""
-    advice = "add --device cuda" + (f":{idle[0]}" if idle[0] and launched() == 1 else "")
+        is_busy = execution.may_choose_gpu and ranked_gpus()
+        return "note: no GPU is idle, so this command uses the CPU; --device cuda shares a busy GPU" if is_busy else ""
+    advice = "add --device cuda"
     if execution.engine in CPU_ENGINES:
         advice += f" and leave out --engine {execution.engine}"
     if len(idle) > 1 and launched() == 1 and execution.jobs == 1:

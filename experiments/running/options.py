@@ -117,8 +117,8 @@ class Execution:
     engine_reason: str = ""
     gpus: int | str | None = option(
         None,
-        "train on this many GPUs of this machine, or on all; each trains one run at a time, and if there are fewer "
-        "runs than GPUs, the workers of a run are spread over them (default: as --device says)",
+        "train on this many GPUs of this machine, or on all idle ones; each trains one run at a time, unless it is "
+        "faster to spread the workers of a run over them, or it needs their memory (default: as --device says)",
     )
     #: The GPUs that ``gpus`` stands for, as CUDA_VISIBLE_DEVICES names them; empty until they have been checked.
     gpu_names: tuple[str, ...] = ()

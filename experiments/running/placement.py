@@ -17,7 +17,7 @@ from experiments.running import estimate
 from experiments.running.arithmetic import Arithmetic
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
-from experiments.running.gpus import expected_gpu_count
+from experiments.running.gpus import expected_gpu_count, free_gpu_memory
 from experiments.running.interrupted import Layout, checkpointed_epochs, checkpointed_setup
 from experiments.running.options import Execution, launched
 
@@ -176,17 +176,27 @@ def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> 
 
 
 def _with_gpus(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, list[Execution]]:
-    """Return the common execution and that of each run, for ``--gpus``."""
-    gpus = expected_gpu_count(execution)
-    spread = [
-        max(count for count in range(1, gpus + 1) if job.config.workers % count == 0) if job.allows_processes else 1
-        for job in jobs
-    ]
-    # Side by side, every run keeps one GPU busy. Spreading the runs in turn must not leave more GPUs idle than that.
-    if len(jobs) < gpus and sum(spread) >= len(jobs) ** 2:
-        return execution, [replace(execution, processes=count) for count in spread]
-    common = replace(execution, jobs=min(gpus, len(jobs)))
-    return common, [common] * len(jobs)
+    """Return the common execution and that of each run, for ``--gpus``.
+
+    The runs are trained side by side, each on one GPU, unless it is faster to spread one after another over several
+    GPUs, or a run needs the memory of several.
+    """
+    gpus, memory = expected_gpu_count(execution), free_gpu_memory(execution)
+
+    def fits(job: Job, processes: int) -> bool:
+        return job.memory(replace(execution, processes=processes)) / processes <= memory
+
+    def best_spread(job: Job) -> Execution:
+        most = gpus if job.allows_processes else 1
+        counts = [count for count in range(1, most + 1) if job.config.workers % count == 0]
+        counts = [count for count in counts if fits(job, count)] or counts[-1:]
+        return min((replace(execution, processes=count) for count in counts), key=job.seconds)
+
+    spread, common = list(map(best_spread, jobs)), replace(execution, jobs=max(1, min(gpus, len(jobs))))
+    side_by_side = estimate.total_seconds([job.seconds(common) for job in jobs], common.jobs)
+    is_needed = any(each.processes > 1 and not fits(job, 1) for job, each in zip(jobs, spread, strict=True))
+    is_faster = any(each.processes > 1 for each in spread) and sum(map(Job.seconds, jobs, spread)) < side_by_side
+    return (execution, spread) if is_needed or is_faster else (common, [common] * len(jobs))
 
 
 def place(jobs: Sequence[Job], execution: Execution) -> Placement:

@@ -38,12 +38,13 @@ from experiments.running.dispatch import (
     stop_requests,
     train_as_placed,
 )
+from experiments.running.download_hint import print_download_hint
 from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import lacks_state, start_from_kept_states
 from experiments.running.forecast import Forecast, announce
 from experiments.running.garbage import importing_torch
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import release_unused_gpus, with_working_gpus
 from experiments.running.options import Execution, launched
 from experiments.running.placement import place
 from experiments.running.side_by_side import train_in_pool
@@ -143,6 +144,8 @@ def train_missing(
             checked = {entry[2].dataset: entry for entry in missing}.values() if isolate else missing
             world.together(lambda: [check(config, execution) for _, _, config in checked])
             describe_work(missing, execution)
+            if not missing:
+                print_download_hint((config for _, _, config in entries), execution)
             world.together(lambda: [hold_inputs(config, execution) for _, _, config in missing])
             with module_state.preserved():
                 beside = [config for i, (_, _, config) in enumerate(entries) if i not in todo]
@@ -154,6 +157,7 @@ def train_missing(
                 prepare_process(execution, world)
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
+            release_unused_gpus(execution, used=placement.common.jobs * placement.most_processes)
             if (isolate or unedited or execution.gpus or placement.common.jobs > 1) and world.size == 1:
                 with source.replaced(unedited or {}):
                     train_in_pool(missing, forecast, started=session.started)

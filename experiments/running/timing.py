@@ -17,7 +17,7 @@ from aldsgd.workers.precision import prepare_device
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.default_device import has_unusable_gpu, with_faster_device
-from experiments.running.gpus import device_of_gpu, with_working_gpus
+from experiments.running.gpus import first_device, with_working_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.running.samples import samples_of
@@ -36,7 +36,7 @@ def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Executio
     """
     if not has_unusable_gpu(faster := with_faster_device(jobs, execution)):
         execution = with_working_gpus(faster)
-    device = device_of_gpu(execution.gpu_names[0]) if execution.gpu_names else execution.device
+    device = first_device(execution)
     gpu = torch.cuda.get_device_name(device) if estimate.on_gpu(execution) else ""
     prepare_device(device, execution.deterministic)
     placement, factors = place(jobs, execution), {}

@@ -46,16 +46,15 @@ def inspect_runs(
     """
     store = RunStore(execution.results)
     jobs = [Job.from_store(store, config) for config in configs]
-    if execution.device != "cpu":
-        return jobs
+    if execution.device != "cpu":  # the size of a model decides whether it is spread over several GPUs
+        return _with_measured_workloads(jobs, configs, execution) if len(execution.gpu_names) > 1 else jobs
     partners = Partners(store, complete)
     jobs = [job if job.engine else job.like(partners.of(job.config)) for job in jobs]
     engines = world.everyone([job.engine for job in jobs])[0]  # only rank 0 needs to see the checkpoints
     jobs = [replace(job, engine=engine) for job, engine in zip(jobs, engines, strict=True)]
     needs_memory = execution.all_cores and place(jobs, execution).is_parallel
-    unknown = {_kind(config): config for config in configs if needs_memory or not estimate.is_predictable(config)}
-    workloads = {kind: measure_workload(config, execution) for kind, config in unknown.items()}
-    jobs = [replace(job, workload=workloads.get(_kind(job.config), job.workload)) for job in jobs]
+    unknown = [config for config in configs if needs_memory or not estimate.is_predictable(config)]
+    jobs = _with_measured_workloads(jobs, unknown, execution)
 
     placement = place(jobs, execution)
     fused = {_kind(config): config for config in configs if placement.of(config).engine == "fused"}
@@ -64,6 +63,13 @@ def inspect_runs(
         replace(job, workload=replace(job.workload, fusable=False)) if _kind(job.config) in failed else job
         for job in jobs
     ]
+
+
+def _with_measured_workloads(jobs: Sequence[Job], configs: Sequence[RunConfig], execution: Execution) -> list[Job]:
+    """Return the jobs, with a measured workload for those that are of the same kind as one of ``configs``."""
+    examples = {_kind(config): config for config in configs}
+    workloads = {kind: measure_workload(config, execution) for kind, config in examples.items()}
+    return [replace(job, workload=workloads.get(_kind(job.config), job.workload)) for job in jobs]
 
 
 def _kind(config: RunConfig) -> tuple:

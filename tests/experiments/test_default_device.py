@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 from unittest.mock import patch
 
@@ -10,7 +11,7 @@ import pytest
 import torch
 
 from aldsgd.records.store import RunStore
-from aldsgd.support import gpu_build, visible_gpus
+from aldsgd.support import gpu_build, gpu_claims, visible_gpus
 from aldsgd.support.visible_gpus import VISIBLE, idle_gpus
 from aldsgd.training.resuming.checkpointer import Checkpointer
 from aldsgd.training.signals import TimeUp
@@ -18,31 +19,45 @@ from experiments import run
 from experiments.running import default_device, estimate
 from experiments.running.configuration import from_record
 from experiments.running.forecast import announce
-from experiments.running.options import execution, parser
+from experiments.running.gpus import release_unused_gpus, with_working_gpus
+from experiments.running.options import Execution, execution, parser
 from experiments.shared.scales import CIFAR10, MID, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import NAME, pretended
 
 ROOT = Path(__file__).resolve().parents[2]
+ORDER = "CUDA_DEVICE_ORDER"
 CHOSEN = "--device cpu keeps the CPU"
+
+
+def card(used=4, load=0, *, total=81920, model="A100", mode="Default"):
+    return load, used, total, mode, model
+
+
+EMPTY, BUSY = card(), card(38000, 100)
+SMALL, LARGE = card(total=4096, model="T400"), card(900, 5, total=24564, model="RTX 4090")
+#: Tests that run side by side must not see each other's claims.
+UUIDS = [f"GPU-{number}abc-{os.getpid()}" for number in range(4)]
+
+
+def report(cards):
+    return "".join(", ".join(map(str, (number, UUIDS[number], *each))) + "\n" for number, each in enumerate(cards))
 
 
 @pytest.fixture
 def machine(monkeypatch):
-    """Return the used MiB of two GPUs with 1,000 MiB each, which a test may change."""
-    used = [0, 0]
-    for name in [VISIBLE, *(name for name in os.environ if name.startswith("SLURM_"))]:
-        monkeypatch.delenv(name, raising=False)
-    monkeypatch.setattr(visible_gpus, "machine_gpu_count", lambda: 2)
-    monkeypatch.setattr(
-        visible_gpus,
-        "ask_nvidia_smi",
-        lambda *_: "".join(f"{i}, GPU-{i}abc, {mib}, 1000\n" for i, mib in enumerate(used)),
-    )
+    """Return two empty cards, which a test may replace."""
+    cards = [EMPTY, EMPTY]
+    for name in [VISIBLE, ORDER, *(name for name in os.environ if name.startswith("SLURM_"))]:
+        monkeypatch.setenv(name, "")  # so that the test's own changes are undone too
+        monkeypatch.delenv(name)
+    monkeypatch.setattr(visible_gpus, "machine_gpu_count", lambda: len(cards))
+    monkeypatch.setattr(visible_gpus, "ask_nvidia_smi", lambda *_: report(cards))
     monkeypatch.setattr(gpu_build, "ask_nvidia_smi", lambda *_: "")
     monkeypatch.setattr(estimate, "cores", lambda: 2)
-    with pretended():
-        yield used
+    with pretended(), patch.multiple(torch.cuda, device_count=lambda: len(cards), is_initialized=lambda: False):
+        yield cards
+    gpu_claims.release(UUIDS)
 
 
 def device_of(configs, folder, options=""):
@@ -51,21 +66,92 @@ def device_of(configs, folder, options=""):
 
 
 @pytest.mark.parametrize(
-    ("used", "visible", "expected"),
+    ("cards", "visible", "expected"),
     [
-        ([0, 499], None, [0, 1]),
-        ([500, 0], None, [1]),
-        ([900, 0], "1,0", [0]),
-        ([0, 900], "GPU-1a,GPU-0a", [1]),
-        ([0, 0], "", []),
-        (["[N/A]", 900], None, [0]),
+        ([BUSY, EMPTY, EMPTY], None, [1, 2]),
+        ([card(1500, 90), card(30000, 0), card(5000, 0), EMPTY], None, [3, 2]),
+        ([card(500, mode="Exclusive_Process"), card(mode="Prohibited"), card(mode="Exclusive_Process")], None, [2]),
+        ([card(1200, total=2048), card(900, total=2048)], None, [1]),
+        ([BUSY, EMPTY], "1,0", [0]),
+        ([EMPTY, BUSY], "GPU-1a,GPU-0a", [1]),
+        ([EMPTY, EMPTY], "", []),
+        ([card("[N/A]", "[N/A]", total="[N/A]"), BUSY], None, [0]),
     ],
 )
-def test_idle_gpus_have_the_numbers_that_torch_gives_them(machine, monkeypatch, used, visible, expected):
-    machine[:] = used
+def test_a_gpu_is_idle_by_its_load_and_its_memory(machine, monkeypatch, cards, visible, expected):
+    machine[:] = cards
     if visible is not None:
         monkeypatch.setenv(VISIBLE, visible)
-    assert idle_gpus() == expected
+    assert idle_gpus() == expected and ORDER not in os.environ
+
+
+@pytest.mark.parametrize(
+    ("small", "variables", "expected", "order"),
+    [
+        (SMALL, {}, [1, 0], "PCI_BUS_ID"),
+        (card(3000, total=4096, model="T400"), {ORDER: "FASTEST_FIRST"}, [1], "PCI_BUS_ID"),
+        (card(3000, total=4096, model="T400"), {VISIBLE: "GPU-1a,GPU-0a"}, [0], None),
+        (card(3000, total=4096, model="T400"), {VISIBLE: "1", ORDER: "PCI_BUS_ID"}, [0], "PCI_BUS_ID"),
+        (card(3000, total=4096, model="T400"), {VISIBLE: "1"}, [], None),  # which CUDA may take for either card
+        (SMALL, {VISIBLE: "1"}, [0], None),
+    ],
+)
+def test_unequal_cards_have_the_numbers_that_torch_gives_them(machine, monkeypatch, small, variables, expected, order):
+    machine[:] = small, LARGE
+    for name, value in variables.items():
+        monkeypatch.setenv(name, value)
+    assert idle_gpus() == expected and os.environ.get(ORDER) == order
+
+
+def test_a_card_without_enough_memory_is_not_taken(machine, tmp_path):
+    machine[:] = [SMALL]
+    assert device_of([MID.but(model="wrn28_10")], tmp_path) == "cpu" and device_of([MID], tmp_path) == "cuda:0"
+
+
+def test_the_options_prefer_idle_gpus_too(machine):
+    machine[:] = BUSY, EMPTY, card(38000, 50), EMPTY
+    assert with_working_gpus(Execution(device="cuda")).device == "cuda:1"
+    assert with_working_gpus(Execution(device="cuda:0")).device == "cuda:0"
+    assert with_working_gpus(Execution(gpus=2)).gpu_names == ("1", "3")
+    with pytest.warns(UserWarning, match=r"shares 1 busy GPU \(2\)"):
+        assert with_working_gpus(Execution(gpus=3)).gpu_names == ("1", "3", "2")
+    with pytest.warns(UserWarning, match="leaves out 2 busy GPUs"):
+        chosen = with_working_gpus(Execution(gpus="all"))
+    release_unused_gpus(chosen, used=1)
+    assert chosen.gpu_names == ("1", "3") and [*map(gpu_claims.is_claimed, UUIDS)] == [False, True, False, False]
+
+
+#: Chooses a device as a command does, and keeps it until its input ends.
+CHOOSING = """
+import sys
+from aldsgd.support import visible_gpus
+from experiments.running import default_device, estimate, options, placement
+from experiments.shared.scales import MID
+
+visible_gpus.machine_gpu_count, visible_gpus.ask_nvidia_smi = lambda: 2, lambda *_: sys.argv[1]
+jobs = [placement.Job(MID, estimate.tabulated_workload(MID))]
+print(default_device.with_faster_device(jobs, options.Execution(may_choose_gpu=True)).device, flush=True)
+sys.stdin.read()
+"""
+
+
+@pytest.mark.long
+def test_commands_that_start_together_take_different_cards_until_they_end(machine):
+    words = [sys.executable, "-c", CHOOSING, report(machine)]
+    with ExitStack() as stack:
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
+        commands = [stack.enter_context(subprocess.Popen(words, cwd=ROOT, **pipes)) for _ in range(3)]
+        devices = [command.stdout.readline().strip() for command in commands]
+        assert sorted(devices) == ["cpu", "cuda:0", "cuda:1"] and idle_gpus() == []
+        (killed := commands[devices.index("cuda:1")]).kill()
+        killed.wait()
+        assert idle_gpus() == [1]
+
+
+def test_a_command_keeps_the_card_that_its_own_runs_have_made_busy(machine, tmp_path):
+    assert device_of([MID], tmp_path) == "cuda:0"
+    machine[0] = card(4300, 100)
+    assert device_of([MID], tmp_path) == "cuda:0"
 
 
 def test_a_long_command_takes_a_gpu_and_says_so(machine, tmp_path, capsys):
@@ -106,9 +192,9 @@ def test_a_gpu_that_torch_cannot_use_is_not_taken(machine, tmp_path, capsys):
     assert "to train on the CPU" in capsys.readouterr().out
 
 
-def test_busy_gpus_are_neither_taken_nor_advised(machine, tmp_path, capsys):
-    machine[:] = 900, 900
-    assert device_of([MID], tmp_path) == "cpu" and "GPU" not in capsys.readouterr().out
+def test_busy_gpus_are_not_taken(machine, tmp_path, capsys):
+    machine[:] = BUSY, BUSY
+    assert device_of([MID], tmp_path) == "cpu" and "no GPU is idle" in capsys.readouterr().out
 
 
 def test_short_runs_stay_on_the_cpu_where_they_repeat_exactly(machine, tmp_path, capsys):
@@ -164,7 +250,7 @@ def test_a_short_command_announces_itself_without_torch_or_a_look_at_the_gpus(tm
         "import sys; sys.modules['torch'] = None\n"
         "from experiments.running import default_device, forecast, options\n"
         "from experiments.shared.scales import SMOKE\n"
-        "default_device.idle_gpus = None\n"
+        "default_device.ranked_gpus = None\n"
         "forecast.announce('runs', [('run', 0, SMOKE)], options.Execution(results=sys.argv[1], may_choose_gpu=True))"
     )
     done = subprocess.run([sys.executable, "-c", program, tmp_path], cwd=ROOT, capture_output=True, text=True)

@@ -7,6 +7,7 @@ import sys
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 import torch
@@ -112,27 +113,47 @@ def test_the_option_takes_the_first_of_the_visible_gpus(monkeypatch, wanted, exp
     assert (execution.device, execution.gpu_names) == ("cuda", expected)
 
 
+WRN = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10_authors", precision="float32")
+
+
+def placed(configs, gpus):
+    jobs = [Job(config.but(seed=seed), estimate.tabulated_workload(config)) for seed, config in enumerate(configs)]
+    return place(jobs, Execution(gpus="all", gpu_names=tuple(map(str, range(gpus)))))
+
+
 @pytest.mark.parametrize(
-    ("config", "runs", "gpus", "at_once", "processes"),
+    ("config", "runs", "gpus", "gigabytes", "at_once", "processes"),
     [
-        (SMOKE, 1, 1, 1, 1),
-        (SMOKE, 16, 8, 8, 1),
-        (SMOKE, 8, 8, 8, 1),
-        (SMOKE, 7, 8, 1, 8),
-        (SMOKE, 1, 8, 1, 8),
-        (SMOKE, 1, 16, 1, 8),
-        (SMOKE, 2, 3, 1, 2),
-        (SMOKE, 5, 7, 5, 1),
-        (SMOKE.but(graph="ring", workers=12), 1, 8, 1, 6),
-        (SMOKE.but(virtual=True), 3, 8, 3, 1),
+        (SMOKE, 1, 8, 80, 1, 1),
+        (SMOKE, 16, 8, 80, 8, 1),
+        (PAPER_CIFAR10, 1, 8, 80, 1, 1),
+        (PAPER_CIFAR10, 6, 8, 80, 6, 1),
+        (WRN, 1, 1, 80, 1, 1),
+        (WRN, 1, 16, 80, 1, 8),
+        (WRN, 1, 7, 80, 1, 4),
+        (WRN, 7, 8, 80, 7, 1),
+        (WRN, 7, 8, 8, 1, 8),
+        (WRN.but(graph="ring", workers=12), 1, 8, 80, 1, 6),
+        (WRN.but(virtual=True), 3, 8, 8, 3, 1),
     ],
 )
-def test_runs_are_trained_side_by_side_or_spread(config, runs, gpus, at_once, processes):
-    jobs = [Job(config.but(seed=seed), estimate.tabulated_workload(config)) for seed in range(runs)]
-    placement = place(jobs, Execution(gpus="all", gpu_names=tuple(map(str, range(gpus)))))
+def test_a_run_is_spread_only_if_that_is_faster_or_it_needs_the_memory(
+    monkeypatch, config, runs, gpus, gigabytes, at_once, processes
+):
+    monkeypatch.setattr("experiments.running.placement.free_gpu_memory", lambda _: 1e9 * gigabytes)
+    monkeypatch.setattr(estimate, "gpu_step_ms", lambda model, *_: 135.0 if "wrn" in model else 2.75)
+    placement = placed([config] * runs, gpus)
     assert (placement.common.jobs, {each.processes for each in placement.by_key.values()}) == (at_once, {processes})
     names = [name for group in placement.gpu_groups() for name in group]
     assert len(set(names)) == len(names) >= at_once * processes
+
+
+@settings(max_examples=25, deadline=None)
+@given(st.lists(st.sampled_from([SMOKE, PAPER_CIFAR10, WRN, WRN.but(precision="tf32")]), min_size=1, max_size=9))
+def test_more_gpus_are_never_slower(configs):
+    with patch("experiments.running.placement.free_gpu_memory", lambda _: 80e9):
+        seconds = [placed(configs, gpus).seconds for gpus in range(1, 10)]
+    assert seconds == sorted(seconds, reverse=True)
 
 
 def simulate_schedule(groups, runs, bad_gpus, bad_runs, order):
@@ -294,9 +315,9 @@ def test_impossible_requests_are_rejected(monkeypatch, tmp_path, options, variab
         (CPU_CIFAR10.but(epochs=40), {"threads": 1, "engine": "loop"}, 1, "", ["--device cuda"]),  # 90 s
         (PAPER_CIFAR10, {}, 8, "WORLD_SIZE=2", ["--device cuda"]),
         (PAPER_CIFAR10, {"device": "cuda"}, 8, "", ["1 of the 8", "--gpus all"]),
-        (PAPER_CIFAR10, {"gpus": "all"}, 3, "", ["2 of the 3", "evenly"]),
+        (PAPER_CIFAR10, {"gpus": "all"}, 3, "", ["1 of the 3", "not be faster"]),
         (PAPER_CIFAR10, {"device": "cuda"}, 1, "", []),
-        (PAPER_CIFAR10, {"gpus": 2}, 8, "", []),
+        (PAPER_CIFAR10, {"gpus": 1}, 8, "", []),
         (PAPER_CIFAR10, {}, 8, "SLURM_JOB_ID=1", []),
         (PAPER_CIFAR10, {}, 0, "", []),
         (SMOKE, {}, 8, "", []),
@@ -319,7 +340,7 @@ def test_listing_runs_needs_neither_a_gpu_nor_torch(tmp_path):
     )
     options = "--only main_result --preset paper --list --gpus 4 --results".split()
     done = subprocess.run([sys.executable, "-c", program, *options, tmp_path], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0 and "on 4 GPUs" in done.stdout, done.stderr
+    assert done.returncode == 0 and "on 4 x NVIDIA H200" in done.stdout, done.stderr
 
 
 def test_only_commands_turn_off_the_kernels_that_need_a_compiler():

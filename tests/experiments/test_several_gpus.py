@@ -30,6 +30,7 @@ def words(folder, seeds, epochs, options=""):
 
 def start(folder, gpus, seeds, *, epochs=2, options="--gpus all", **variables):
     environment = {name: value for name, value in os.environ.items() if name != "CUDA_VISIBLE_DEVICES"}
+    environment |= {"SIMULATED_SMALL": "1"} if seeds < gpus and "CUDA_VISIBLE_DEVICES" not in variables else {}
     environment |= {"SIMULATED_GPUS": str(gpus), "SIMULATED_LOG": str(folder / "log"), **variables}
     program = ["-m", "tests.helpers.pretended_gpu", "experiments.run"]
     return warm.Command([*program, *words(folder, seeds, epochs, options)], ROOT, environment)

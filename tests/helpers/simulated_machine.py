@@ -4,7 +4,7 @@
 
 SIMULATED_GPUS is the number of GPUs. Those listed in SIMULATED_FULL have no free memory, and those in SIMULATED_BROKEN
 fail after some hundred operations. With SIMULATED_HANG, every process blocks in its first message, and with
-SIMULATED_OLD_DRIVER, CUDA does not start.
+SIMULATED_OLD_DRIVER, CUDA does not start. With SIMULATED_SMALL, no run fits on one GPU, so runs are spread.
 
 A process opens a context on a GPU when it selects it or
 computes on it, and a second context is an error. For tests, SIMULATED_LOG names a file that gets the lines
@@ -23,6 +23,7 @@ import torch
 import torch.distributed as dist
 
 from aldsgd.records.writer import RunWriter
+from aldsgd.support import visible_gpus
 from aldsgd.support.pool import Pool
 from aldsgd.training.resuming.checkpointer import Checkpointer
 from tests.helpers import pretended_gpu
@@ -114,6 +115,8 @@ def simulated_machine():
         too_old = "The NVIDIA driver on your system is too old (found version 12080)."
         raise RuntimeError(too_old if devices.visible else "No CUDA GPUs are available")
 
+    count = int(os.environ.get("SIMULATED_GPUS", "1"))
+    cards = [f"{gpu}, [N/A], 0, 0, 1, Default, simulated" for gpu in range(count) if os.environ.get("SIMULATED_SMALL")]
     cuda = {
         "device_count": lambda: len(devices.visible),
         "current_device": lambda: devices.current,
@@ -127,6 +130,8 @@ def simulated_machine():
         pretended_gpu.during(on_operation=devices.operate),
         patch.multiple(torch.cuda, **cuda),
         patch.multiple(dist, init_process_group=partial(init_with_gloo, init_group), batch_isend_irecv=batch),
+        patch.object(visible_gpus, "ask_nvidia_smi", lambda *_: "\n".join(cards)),
+        patch.object(visible_gpus, "machine_gpu_count", lambda: count),
         patch.object(Pool, "__init__", start_simulated),
         patch.object(RunWriter, "finish", finish_logged),
         patch.object(Checkpointer, "after_epoch", pause_after_epoch),

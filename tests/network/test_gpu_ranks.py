@@ -4,14 +4,14 @@ import json
 import socket
 from queue import SimpleQueue
 from types import SimpleNamespace
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import numpy as np
 import pytest
 import torch
 import torch.distributed as dist
 
-from aldsgd.network.world import PeerError, World, join, take_gpu
+from aldsgd.network.world import BLOCKING_WAIT, PeerError, World, finish, join, take_gpu
 from aldsgd.support.errors import ConfigError
 from experiments import run
 from tests.helpers.calling import call
@@ -125,3 +125,13 @@ def test_a_call_that_is_stuck_inside_nccl_ends_the_process(monkeypatch):
     with world.sending(lambda: "rank 1", step=3):
         error = errors.get(timeout=60)
     assert isinstance(error, PeerError) and "step 3" in str(error) and "rank 1" in str(error)
+
+
+@pytest.mark.parametrize(("blocking", "backend", "polls"), [("1", "nccl", 3), ("0", "nccl", 0), ("1", "gloo", 0)])
+def test_a_blocking_wait_for_nccl_begins_only_when_it_need_not_sleep(monkeypatch, blocking, backend, polls):
+    monkeypatch.setenv(BLOCKING_WAIT, blocking)
+    monkeypatch.setattr(dist, "get_backend", lambda: backend)
+    monkeypatch.setattr("aldsgd.network.world._SPIN_SECONDS", 3600.0)
+    work = Mock(**{"is_completed.side_effect": [False, False, True]})
+    finish(work)
+    assert [name for name, *_ in work.mock_calls] == ["is_completed"] * polls + ["wait"]
