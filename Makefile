@@ -100,7 +100,7 @@ is_dry_run = $(if $(findstring =,$(first_flags)),,$(findstring n,$(first_flags))
 # A failed recipe would end with make's "Error 1". $(error) makes the remedy the last line instead.
 .PHONY: $(VENV)/installed
 $(VENV)/installed:
-	$(if $(is_dry_run),,$(call stop_with,$(advice)))
+	@$(if $(is_dry_run),,$(call stop_with,$(advice)):)
 
 # Only an environment that the Makefile created is deleted.
 clean:
