@@ -12,6 +12,8 @@ from aldsgd.support.as_python import digest
 Inputs = Mapping[str, Any]
 #: Stands for the syntax of all modules of the code.
 MODULES = "(modules)"
+#: Stands for the environment variables that the code reads, and the constants that a program has changed.
+VALUES = "(values)"
 #: In place of the hash of a file that the code has written itself.
 OUTPUT = "output"
 #: Processors and versions of torch differ by less than this in the numbers of a beginning.
@@ -56,7 +58,7 @@ def first_conflict(ours: Iterable[Run], theirs: Iterable[Run]) -> tuple[Run, Run
             for run in runs
             for kind, inputs in recorded_inputs(run).items()
             for name, value in inputs.items()
-            if value != OUTPUT
+            if value != OUTPUT and name != MODULES  # an edit keeps its hash when an upgrade changes the rest of a file
         }
 
     here, there = entries(ours), entries(theirs)

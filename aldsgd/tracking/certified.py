@@ -57,6 +57,8 @@ _NOT_DECIDING = (
     "baselines/__init__.py",
     "baselines/discovery.py",
 )
+#: The files that matter only for the methods that they define.
+METHOD_FILES = ("baselines/", "aldsgd/al_dsgd")
 _CATALOGUE = "aldsgd/data/catalogue.py"
 _RANDOM_STREAMS = "aldsgd/support/streams.py"
 
@@ -78,7 +80,7 @@ def _hashes_of(name: str, content: bytes, certified: dict[str, list[str]]) -> di
     if unchanged := {part: pair for part, pair in certified.items() if pair[1] == of_bytes and file_of(part) == name}:
         return unchanged
     if name == _CATALOGUE:
-        return {f"{name}:{row}": [of_syntax, of_bytes] for row, of_syntax in row_hashes(content).items()}
+        return {f"{name}:{row}": [of_syntax, of_bytes] for row, of_syntax in row_hashes(content, name).items()}
     return {name: [syntax_hash(content), of_bytes]}
 
 
@@ -109,8 +111,8 @@ def concerns_dataset(edit: str, dataset: str) -> bool:
     return file_of(edit) != _CATALOGUE or edit.startswith(f"{_CATALOGUE}:{dataset}:")
 
 
-def edited_paths() -> list[str]:
-    return [source.project_files()[file_of(edit)] for edit in edits()]
+def edited_paths(without: tuple[str, ...] = ()) -> list[str]:
+    return [source.project_files()[file_of(edit)] for edit in edits() if not edit.startswith(without)]
 
 
 def is_edited(*names: str) -> bool:

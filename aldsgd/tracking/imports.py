@@ -1,23 +1,32 @@
 """Follow the import statements of a source file, without running it."""
 
 import ast
-import warnings
+import os
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from importlib.util import find_spec
+from itertools import takewhile
 from pathlib import Path
 
 from aldsgd.tracking import source
+from aldsgd.tracking.syntax import syntax_nodes
 
 #: The name of a top-level module or package -> the folders in which to look for it.
 Roots = Callable[[str], Iterable[Path]]
 
 
-def syntax_nodes(content: bytes) -> list[ast.AST]:
-    """Return all nodes of a file's syntax tree, or none for a compiled module."""
-    try:
-        with warnings.catch_warnings(action="ignore"):
-            return list(ast.walk(ast.parse(content)))
-    except (SyntaxError, ValueError):
-        return []
+def folders_with(package: str) -> list[Path]:
+    """Return the folders from which Python would import a top-level module or package."""
+    with suppress(ImportError, ValueError):
+        if spec := find_spec(package):
+            places = spec.submodule_search_locations or ([spec.origin] if spec.origin and spec.has_location else [])
+            return [Path(os.path.abspath(place)).parent for place in places]
+    return []
+
+
+def packages_around(file: Path) -> list[Path]:
+    """Return the ``__init__.py`` of each package around a file, from the innermost on."""
+    return list(takewhile(source.exists, (folder / "__init__.py" for folder in file.parents)))
 
 
 def imported_files(first: Path, roots: Roots, follow: Callable[[Path], bool]) -> dict[Path, bytes]:

@@ -3,10 +3,10 @@
 import random
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from copy import copy
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 from itertools import tee
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from aldsgd.tracking import source
-from aldsgd.tracking.used_variables import Used, used_by
+from aldsgd.tracking.used_variables import Used, used_in_run
 
 #: A larger container or array is taken for data, and is not copied.
 MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000
@@ -26,20 +26,6 @@ _watched: set[str] = set()
 
 def watch(files: Iterable[object]) -> None:
     _watched.update(map(str, files))
-    _names_of_watched.cache_clear()
-
-
-def _modules() -> dict[str, ModuleType]:
-    """Return the watched modules that are loaded."""
-    names = _names_of_watched(len(sys.modules)) if _watched else []
-    return {name: sys.modules[name] for name in names if name in sys.modules}
-
-
-@lru_cache(maxsize=1)
-def _names_of_watched(_count: int) -> list[str]:
-    """Search the loaded modules, again whenever their count changes. Lazy modules stay lazy."""
-    loaded = [module for module in list(sys.modules.values()) if type(module) is ModuleType]
-    return [module.__name__ for module in loaded if vars(module).get("__file__") in _watched]
 
 
 def _named(owner: object) -> dict[str, Any]:
@@ -50,7 +36,7 @@ def _named(owner: object) -> dict[str, Any]:
 def variables() -> dict[str, Any]:
     """Return the variables of the watched modules and of their classes, by names such as "my_rule.SMOOTHED"."""
     found: dict[str, Any] = {}
-    for module_name, module in _modules().items():
+    for module_name, module in source.loaded_modules(_watched).items():
         for name, value in _named(module).items():
             if isinstance(value, type) and value.__module__ == module_name:
                 found |= {f"{module_name}.{name}.{inner}": held for inner, held in _named(value).items()}
@@ -75,20 +61,16 @@ def _refill(container: Any, contents: Any) -> None:
     (container.extend if isinstance(container, list | deque) else container.update)(contents)
 
 
-def _rebind(owner: object, named: dict[str, Any]) -> None:
-    present = _named(owner)
-    for name in present.keys() - named.keys():
-        if not isinstance(present[name], ModuleType):  # a package keeps the modules that were imported since
+def _rebind(owner: object, values: dict[str, Any], names: Collection[str] | None) -> None:
+    """Give some variables, or all, their former values, and delete those that had none."""
+    present = vars(owner)
+    for name in _named(owner).keys() - values.keys():
+        is_new = names is None or name in names
+        if is_new and not isinstance(present[name], ModuleType):  # a package keeps its newly imported modules
             delattr(owner, name)
-    for name, value in named.items():
+    for name, value in values.items():
         if present.get(name, ...) is not value:
             setattr(owner, name, value)
-
-
-def _rebind_used(module: ModuleType, names: Iterable[str], values: dict[str, Any]) -> None:
-    for name in names:
-        vars(module).pop(name, None)
-    vars(module).update(values)
 
 
 def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
@@ -116,13 +98,6 @@ class _Rewindable(Iterator[Any]):
 _rewindable = cache(_Rewindable)
 
 
-def _make_rewindable(owner: object, names: Iterable[str]) -> None:
-    for name in names:
-        kind = type(value := vars(owner).get(name))
-        if kind.__module__ in ("itertools", "builtins") and issubclass(kind, Iterator):
-            setattr(owner, name, _rewindable(value))
-
-
 class Snapshot:
     """What is reachable from all variables of some modules, and from the ``used`` ones of others."""
 
@@ -134,10 +109,7 @@ class Snapshot:
         for module in modules.values():
             waiting += self._keep_variables(module)
         for module, names in used.names.items():
-            _make_rewindable(module, names)
-            values = {name: vars(module)[name] for name in names if name in vars(module)}
-            self.undo.append(partial(_rebind_used, module, names - values.keys(), values))
-            waiting += values.values()
+            waiting += self._keep_variables(module, names)
         seen: dict[int, Any] = {}
         while waiting:
             if id(value := waiting.pop()) not in seen and not is_large(value):
@@ -149,11 +121,14 @@ class Snapshot:
         for undo in self.undo:
             undo()
 
-    def _keep_variables(self, owner: object) -> Iterable[Any]:
-        _make_rewindable(owner, _named(owner))
-        named = _named(owner)
-        self.undo.append(partial(_rebind, owner, named))
-        return named.values()
+    def _keep_variables(self, owner: object, names: Collection[str] | None = None) -> Iterable[Any]:
+        values = {name: value for name, value in _named(owner).items() if names is None or name in names}
+        for name, value in values.items():
+            if type(value).__module__ in ("itertools", "builtins") and isinstance(value, Iterator):
+                values[name] = _rewindable(value)
+                setattr(owner, name, values[name])
+        self.undo.append(partial(_rebind, owner, values, names))
+        return values.values()
 
     def _keep(self, value: Any) -> Iterable[Any]:
         """Note how to restore one value, and return the values inside it."""
@@ -201,13 +176,13 @@ class Snapshot:
 @contextmanager
 def preserved(method: object = None) -> Iterator[None]:
     """Undo what the block does to the variables of the watched modules, and to those that a method uses."""
-    before = _modules()
-    snapshot = Snapshot(before, used_by(method))
+    before = source.loaded_modules(_watched)
+    snapshot = Snapshot(before, used_in_run(method))
     try:
         yield
     finally:
         snapshot.restore()
-        for name, module in _modules().items():
+        for name, module in source.loaded_modules(_watched).items():
             if name not in before:  # first imported by the block, so only running it again gives its first state
                 file = str(module.__file__)
                 exec(compile(source.read(file), file, "exec", dont_inherit=True), vars(module))

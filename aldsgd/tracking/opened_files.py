@@ -47,7 +47,6 @@ _written: set[str] = set()
 _edited_files: set[str] = set()
 _helper_files: set[str] = set()
 _recordings: list[set[str]] = []
-_command_number = 0
 
 
 @cache
@@ -71,12 +70,11 @@ def watch_files(helpers: Iterable[object] = (), *, edited: Iterable[object]) -> 
 
 def begin_command() -> None:
     """Mark the start of a command. A notebook runs several in one process, and may change files between them."""
-    global _command_number
-    _command_number += 1
+    source.facts["command"] = command_number() + 1
 
 
 def command_number() -> int:
-    return _command_number
+    return int(source.facts.get("command", 0))
 
 
 @contextmanager
@@ -119,8 +117,8 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
             if flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT):
                 _written.add(path)
             reads = _reads.setdefault(reader, {})
-            if path not in reads or reads[path].command != _command_number:
-                reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, _command_number)
+            if path not in reads or reads[path].command != command_number():
+                reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, command_number())
             for paths in _recordings:
                 paths.add(path)
 

@@ -12,7 +12,7 @@ import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -60,7 +60,7 @@ def _inherit(path: str) -> None:
         os.unlink(path)
         _copies.update(copies)
         facts.update(known)
-        loaded_too_early.extend(file for file in _loaded_files() if file in _copies and _is_edited(file))
+        loaded_too_early.extend(filter(_is_edited, map(_file_of, loaded_modules(_copies).values())))
 
 
 @contextmanager
@@ -132,9 +132,9 @@ def exists(path: str | Path) -> bool:
     return os.path.isfile(path) or is_frozen() and os.path.abspath(path) in _copies
 
 
-def is_users_file(path: str) -> bool:
+def is_users_file(path: str | Path) -> bool:
     """Return whether a Python file belongs neither to this project, nor to Python or an installed package."""
-    return path.endswith(".py") and not is_installed(path) and path not in _project_paths()
+    return (name := str(path)).endswith(".py") and not is_installed(name) and name not in _project_paths()
 
 
 @cache
@@ -146,10 +146,14 @@ def is_installed(path: str) -> bool:
     return "site-packages" in path or "dist-packages" in path or path.startswith(_STANDARD_LIBRARY)
 
 
-def _loaded_files() -> list[str]:
-    modules = [module for module in list(sys.modules.values()) if isinstance(module, ModuleType)]
-    files = (object.__getattribute__(module, "__dict__").get("__file__") for module in modules)  # lazy ones stay lazy
-    return [os.path.abspath(file) for file in files if isinstance(file, str)]
+def loaded_modules(files: Collection[str]) -> dict[str, ModuleType]:
+    """Return the loaded modules that come from some files, by their names. Lazy modules stay lazy."""
+    modules = [module for module in list(sys.modules.values()) if type(module) is ModuleType] if files else []
+    return {module.__name__: module for module in modules if _file_of(module) in files}
+
+
+def _file_of(module: ModuleType) -> str:
+    return os.path.abspath(str(vars(module).get("__file__")))
 
 
 def _is_edited(path: str) -> bool:
@@ -165,7 +169,9 @@ def differs_from_disk() -> bool:
         return any(map(_is_edited, _project_paths()))
     # Without copies from the start, only the time of a file's last change can tell.
     try:
-        return any(os.stat(file).st_ctime > _IMPORTED_AT for file in _project_paths().intersection(_loaded_files()))
+        return any(
+            os.stat(_file_of(each)).st_ctime > _IMPORTED_AT for each in loaded_modules(_project_paths()).values()
+        )
     except OSError:
         return True
 

@@ -4,27 +4,37 @@ import ast
 import hashlib
 import warnings
 from collections.abc import Iterator
+from contextlib import suppress
 
 #: Fields of the syntax tree that no computation depends on: type annotations, and the prefix of u"text".
 _IGNORED_FIELDS = frozenset({"annotation", "returns", "type_comment", "type_ignores", "kind"})
 
 
+def parse(content: bytes) -> ast.Module | None:
+    """Return a file's syntax tree, or None for a compiled module or a file that cannot be imported."""
+    with suppress(SyntaxError, ValueError), warnings.catch_warnings(action="ignore"):  # importing it gives the warnings
+        return ast.parse(content)
+    return None
+
+
+def syntax_nodes(content: bytes) -> list[ast.AST]:
+    return list(ast.walk(tree)) if (tree := parse(content)) else []
+
+
 def syntax_hash(content: bytes) -> str:
     """Return a hash that ignores comments, docstrings, layout, annotations, and the text of messages."""
-    try:
-        with warnings.catch_warnings(action="ignore"):  # importing the file reports them
-            tree = ast.parse(content)
-    except (SyntaxError, ValueError):  # a compiled module, or a file that cannot be imported anyway
-        return hashlib.sha256(content).hexdigest()[:16]
-    return _hash(tree)
+    return _hash(tree) if (tree := parse(content)) else hashlib.sha256(content).hexdigest()[:16]
 
 
-def row_hashes(content: bytes) -> dict[str, str]:
+def row_hashes(content: bytes, file: str) -> dict[str, str]:
     """Return a hash for each row of a file's first dictionary. It covers that row and the rest of the file."""
-    tree = ast.parse(content)
+    tree, rows = ast.parse(content, file), {}
     table = next(node for node in ast.walk(tree) if isinstance(node, ast.Dict))
-    rows = dict(zip(map(ast.literal_eval, filter(None, table.keys)), table.values, strict=True))
-    table.keys, table.values = [], []
+    for name, row in list(zip(table.keys, table.values, strict=True)):
+        if isinstance(name, ast.Constant):
+            rows[str(name.value)] = row
+            table.keys.remove(name)
+            table.values.remove(row)
     return {name: _hash([tree, row]) for name, row in rows.items()}
 
 

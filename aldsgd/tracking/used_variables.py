@@ -1,66 +1,85 @@
-"""Find the variables of the user's modules that the code of a method names.
+"""Find the user's code that an object may run, and the variables that this code names, by following its bytecode.
 
 A program that calls the library keeps its own results beside these, often in the same module, and they must stay.
 """
 
 import dis
+import inspect
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cache, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import edits
+from aldsgd.tracking.certified import edited_paths
 
 
 class Used(NamedTuple):
-    """The user's functions and classes that a method may call, and the variables that they name in each module."""
+    """What some objects use of the user's code.
+
+    Attributes:
+        code: The functions and classes that they may call.
+        names: The variables that these name in each module.
+        bound: The names and values in closures, defaults and partial arguments, and the objects given to a method.
+    """
 
     code: list[FunctionType | type]
     names: dict[ModuleType, set[str]]
-
-
-@cache
-def _edited_files() -> frozenset[str]:
-    return frozenset(source.project_files()[edit.partition(":")[0]] for edit in edits())
+    bound: list[tuple[str, Any]]
 
 
 def is_users_module(name: str) -> bool:
     """Return whether a loaded module is the user's, or an edited one of this project. A notebook has no file."""
     module = sys.modules.get(name)
     file = vars(module).get("__file__") if type(module) is ModuleType else None
-    return source.is_users_file(file) or file in _edited_files() if isinstance(file, str) else name == "__main__"
+    return source.is_users_file(file) or file in edited_paths() if isinstance(file, str) else name == "__main__"
 
 
-def _instructions(code: CodeType) -> Iterator[dis.Instruction]:
-    yield from dis.get_instructions(code)
+def nested_code(code: CodeType) -> Iterator[CodeType]:
+    yield code
     for inner in code.co_consts:
         if isinstance(inner, CodeType):
-            yield from _instructions(inner)
+            yield from nested_code(inner)
 
 
 @cache
-def _named_in(code: CodeType) -> tuple[set[str], set[str]]:
+def _named_in(code: CodeType) -> tuple[set[str], list[str]]:
     """Return the global variables that a function names, and the modules that it imports."""
-    instructions = list(_instructions(code))
+    instructions = [each for inner in nested_code(code) for each in dis.get_instructions(inner)]
     variables = {each.argval for each in instructions if each.opname.endswith("_GLOBAL")}
-    return variables, {each.argval for each in instructions if each.opname == "IMPORT_NAME"}
+    return variables, [each.argval for each in instructions if each.opname == "IMPORT_NAME"]
 
 
-def used_by(method: object, *, with_edits: bool = True) -> Used:
-    """Follow the classes and the arguments of a method, and the edited files, through the names in their functions."""
-    used, seen = Used([], {}), dict[int, Any]()
-    if method is None:
-        return used
-    loaded = (module for module in list(sys.modules.values()) if type(module) is ModuleType)
-    waiting: list[Any] = [method]
-    if with_edits and _edited_files():
-        waiting += [module for module in loaded if vars(module).get("__file__") in _edited_files()]
+def _bound_to(function: Any) -> Iterator[tuple[str, Any]]:
+    with suppress(TypeError, ValueError):  # a cell is still empty, or the arguments do not fit the function
+        if isinstance(function, partial):
+            yield from inspect.signature(function.func).bind_partial(*function.args).arguments.items()
+            yield from function.keywords.items()
+            return
+        if function.__name__ != "__init__":  # a record has the arguments of a method, and the structure of a model
+            parameters = inspect.signature(function).parameters.values()
+            yield from ((each.name, each.default) for each in parameters if each.default is not each.empty)
+        cells = zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)
+        yield from ((name, cell.cell_contents) for name, cell in cells)
+
+
+def _is_settings_object(value: object) -> bool:
+    return hasattr(value, "__dict__") and not callable(value) and "made_with" not in vars(value)
+
+
+def used_by(*objects: object) -> Used:
+    """Follow objects, their classes and a method's arguments through the names in their functions, in a fixed order."""
+    used, seen, waiting = Used([], {}, []), dict[int, Any](), list[Any](objects)
 
     def note(module: ModuleType, names: set[str]) -> list[Any]:
         used.names.setdefault(module, set()).update(names)
-        return [vars(module)[name] for name in names if name in vars(module)]
+        return [vars(module)[name] for name in sorted(names) if name in vars(module)]
+
+    def note_bound(function: Any) -> list[Any]:
+        used.bound.extend(bound := list(_bound_to(function)))
+        return [value for _, value in bound]
 
     while waiting:
         if id(value := waiting.pop()) in seen:
@@ -74,15 +93,28 @@ def used_by(method: object, *, with_edits: bool = True) -> Used:
             if is_users_module(home := str(value.__globals__.get("__name__"))):
                 variables, imports = _named_in(value.__code__)
                 used.code.append(value)
-                waiting += [*note(sys.modules[home], variables), *map(sys.modules.get, imports)]
+                waiting += [*note(sys.modules[home], variables), *map(sys.modules.get, imports), *note_bound(value)]
         elif isinstance(value, type):
             if is_users_module(value.__module__):
                 used.code.append(value)
                 waiting += [*vars(value).values(), *value.__bases__]
         elif isinstance(value, staticmethod | classmethod | MethodType):
             waiting.append(value.__func__)
-        elif isinstance(value, property | partial):
-            waiting.append(value.fget if isinstance(value, property) else value.func)
+        elif isinstance(value, property):
+            waiting.append(value.fget)
+        elif isinstance(value, partial):
+            waiting += [
+                value.func,
+                *(note_bound(value) if is_users_module(getattr(value.func, "__module__", "")) else ()),
+            ]
         else:
-            waiting += [type(value), *getattr(value, "__dict__", {}).get("made_with", {}).values()]
+            attributes = getattr(value, "__dict__", {})  # a cached function is an object that wraps it
+            arguments = attributes.get("made_with", {})
+            used.bound.extend((name, each) for name, each in arguments.items() if _is_settings_object(each))
+            waiting += [type(value), attributes.get("__wrapped__"), *arguments.values()]
     return used
+
+
+def used_in_run(method: object) -> Used:
+    """Return what a method uses, and what the edited files of this project use."""
+    return used_by(method, *source.loaded_modules(edited_paths()).values()) if method is not None else used_by()

@@ -19,15 +19,12 @@ from aldsgd.data.tasks import Loss, task_of
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.support.as_python import digest, plain
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import concerns_dataset, edits
+from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edits, file_of
 from aldsgd.tracking.syntax import syntax_hash
 from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.resuming.identity import ADDRESS
 from aldsgd.workers.virtual_workers import drawing
-
-#: The files that matter only for the methods that they define.
-_METHOD_FILES = ("baselines/", "aldsgd/al_dsgd")
 
 
 def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[str, str]:
@@ -41,6 +38,8 @@ def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[
         found["loss"] = loss
     if code := _code_of(trainer.algorithm, trainer.data.name):
         found["method"] = code
+    if constants := trainer.constants.hash():
+        found["constants"] = constants
     if callable(settings.optimizer):
         optimizer = trainer.local.own[0].optimizer
         groups = [{**group, "params": None, "foreach": None, "fused": None} for group in optimizer.param_groups]
@@ -90,13 +89,13 @@ def _loss_of_pattern(loss: Loss, trainer: Any) -> Any:
 def _code_of(algorithm: Algorithm, dataset: str) -> list[str]:
     """Return the hashes of the syntax of the user's functions in a method, and of the edits that matter for it."""
     found, files = set(), set()
-    for function in used_by(algorithm, with_edits=False).code:
+    for function in used_by(algorithm).code:
         with suppress(OSError):  # it was typed at a prompt
             if isinstance(function, FunctionType):
                 found.add(syntax_hash(textwrap.dedent(inspect.getsource(function)).encode()))
     for method in nested(algorithm):
         files |= {getattr(inspect.getmodule(kind), "__file__", None) for kind in type(method).__mro__}
     for edit in (edit for edit in edits() if concerns_dataset(edit, dataset)):
-        if not edit.startswith(_METHOD_FILES) or source.project_files()[edit.partition(":")[0]] in files:
+        if not edit.startswith(METHOD_FILES) or source.project_files()[file_of(edit)] in files:
             found.add(edit)
     return sorted(found)

@@ -72,7 +72,7 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
         return store.folder / run.file
-    run = _with_earlier_key(run, store)
+    run = _with_earlier_key(_without_new_options(run, store, trainer), store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
@@ -88,6 +88,16 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
             "another name"
         )
     return stored.file
+
+
+def _without_new_options(run: Run, store: RunStore, trainer: Any) -> Run:
+    """Let a run join the seeds that were saved before its method got an option, if that has its default."""
+    defaults = {option.name.replace(".", "_") for option in options_of("method", trainer.algorithm) if option.usual}
+    for stored in store.runs():
+        config = {name: value for name, value in run.config.items() if name in stored.config or name not in defaults}
+        if key(config | {"seed": None}) == key(stored.config | {"seed": None}):
+            return replace(run, config=config)
+    return run
 
 
 def _with_earlier_key(run: Run, store: RunStore) -> Run:

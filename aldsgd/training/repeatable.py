@@ -15,7 +15,7 @@ from aldsgd.method.checks import GIVEN
 from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import module_state
-from aldsgd.tracking.used_variables import used_by
+from aldsgd.tracking.used_variables import used_in_run
 from aldsgd.training.resuming.identity import FIRST, rehearse
 from aldsgd.training.settings import Settings
 
@@ -92,7 +92,7 @@ class ModuleVariables:
     """
 
     def __init__(self, method: Algorithm) -> None:
-        self.method, self.used = method, used_by(method)
+        self.method, self.used = method, used_in_run(method)
         self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
 
     def __enter__(self) -> Self:

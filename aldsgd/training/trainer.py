@@ -20,6 +20,7 @@ from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
+from aldsgd.tracking.values import RunConstants
 from aldsgd.training.engine_choice import choose_engine
 from aldsgd.training.evaluating import averaged_state, evaluate
 from aldsgd.training.gradients import Passes, batch_of
@@ -76,6 +77,7 @@ class Trainer:
         stepper: type[Steps] = Stepper,
     ):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
+        self.constants = RunConstants(self.algorithm, build, loss, *vars(settings).values())
         set_run_seed(self.algorithm, settings.seed)
         #: Whether the run continues a checkpoint that has the defaults of version 0.8.
         self.former_defaults = False
@@ -320,6 +322,7 @@ class Trainer:
     def _finish(self, rows: list[dict]) -> Result:
         """Turn the workers into independent models that predict in the units of the data."""
         self.warn_of_unsaved_state()  # the final state is a checkpoint too
+        self.constants.drop_changed()
         average, about = averaged_state(self), describe(self.data, None)
         self.workers.part()
         self.workers.path.release_memory()

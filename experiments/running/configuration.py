@@ -35,6 +35,7 @@ class RunConfig(TrainingOptions, Recordable):
         options: The options of the method and of those that it wraps. The others have their defaults.
         edits: The edits of this project's code, as "FILE:HASH". Without any, this is a run of the unedited code,
             whatever the checkout holds. ``versions/present.py`` gives the run of the code as it is now.
+        stored_edits: The entries of the stored runs of the same edit, whose files an upgrade may have moved.
         full_paths: Whether the record holds absolute paths, as it did up to version 0.8, instead of the files' names.
     """
 
@@ -128,6 +129,7 @@ class RunConfig(TrainingOptions, Recordable):
     )
     options: Mapping[str, Any] = field(default_factory=dict)
     edits: tuple[str, ...] = ()
+    stored_edits: tuple[str, ...] = ()
     full_paths: bool = False
     #: Whether it was read back from a results folder, and so cannot open the files that it names.
     is_recorded = False

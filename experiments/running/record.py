@@ -127,7 +127,9 @@ def _declaration(option: Field) -> tuple[str, str, str]:
 @cache
 def field_defaults(kind: type) -> dict[str, Any]:
     """Return the default of each field of a configuration that can be part of its record."""
-    return {each.name: each.default for each in fields(kind) if each.name not in ("options", "full_paths")}
+    return {
+        each.name: each.default for each in fields(kind) if each.name not in ("options", "stored_edits", "full_paths")
+    }
 
 
 class Recordable:
@@ -142,6 +144,7 @@ class Recordable:
     virtual: bool
     options: Mapping[str, Any]
     edits: tuple[str, ...]
+    stored_edits: tuple[str, ...]
     full_paths: bool
     # Properties of RunConfig.
     parts: Any
@@ -172,7 +175,7 @@ class Recordable:
         if not self.uses_graph:
             record["graph"] = None
         if record.pop("edits", None) and (edits := self._relevant_edits()):
-            record["edits"] = edits
+            record["edits"] = self.stored_edits or edits
         if not self.full_paths:
             record |= {name: short for name, short in self.paths_as_names().items() if record.get(name)}
         record |= self.contents()

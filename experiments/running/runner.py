@@ -49,7 +49,7 @@ from experiments.running.options import Execution, launched
 from experiments.running.placement import place
 from experiments.running.side_by_side import train_in_pool
 from experiments.running.versions.present import present
-from experiments.running.versions.same_source import agree_on_source
+from experiments.running.versions.run_inputs import agree_on_source, hold_inputs
 from experiments.running.versions.unedited import keep_patches
 from experiments.running.wrapping import wrapped
 
@@ -119,7 +119,6 @@ def train_missing(
             from experiments.running.one_run import check, checkpoints_of
             from experiments.running.repairing import repair_state
             from experiments.running.samples import started_in_file_order
-            from experiments.running.versions.run_inputs import hold_inputs
             from experiments.running.workloads import inspect_runs
 
         if execution.deterministic and execution.device.startswith("cuda"):

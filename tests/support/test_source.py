@@ -46,9 +46,10 @@ def test_of_the_main_script_only_the_definitions_in_use_count(tmp_path, monkeypa
     def digest(name, helper, rest):
         (tmp_path / name).write_text(f"def helper(): return {helper}\ndef build(): return helper()\n{rest}\n")
         namespace = {"__name__": "__main__"}
-        exec((tmp_path / name).read_text(), namespace)
+        exec(compile((tmp_path / name).read_text(), tmp_path / name, "exec"), namespace)
         monkeypatch.setattr(sys.modules["__main__"], "__file__", str(tmp_path / name), raising=False)
-        return source_digests.source_digests([namespace["build"]])["the main script"]
+        monkeypatch.setattr(sys.modules["__main__"], "helper", namespace["helper"], raising=False)
+        return source_digests.source_digests([namespace["build"]])
 
     assert digest("a.py", 1, "DATA = 'a'") == digest("b.py", 1, "def load(): pass") != digest("c.py", 2, "")
 

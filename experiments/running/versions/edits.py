@@ -7,12 +7,12 @@ from pathlib import Path
 
 from aldsgd.support import installation
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import concerns_dataset, file_of
+from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, file_of
 from aldsgd.tracking.imports import imported_files
 from baselines import discovery
 
 #: Files that matter only for the methods that import them.
-_METHOD_FILES = ("baselines/", "aldsgd/al_dsgd", "aldsgd/method/leader_")
+_METHOD_FILES = (*METHOD_FILES, "aldsgd/method/leader_")
 #: An import that may stand for any method, since it is resolved only when it runs.
 _INDIRECT_IMPORT = re.compile(
     rb"^\s*(from aldsgd import|import aldsgd|(from|import) (aldsgd\.)?baselines)", re.MULTILINE

@@ -1,12 +1,12 @@
 """Decide which stored runs are runs of the user's code as it is now, be that an edit or a ``module:NAME``.
 
-A key has one hash for each piece of the user's code. It is made of the code's syntax, of its beginning in a fixed
-setting (``beginnings.py``), and of the files that it reads for that, so it is the same in every folder.
+A key has one hash for each piece of the user's code. It is made of the code's syntax, its environment variables,
+its beginning in a fixed setting (``beginnings.py``) and the files that it reads for that: the same in every folder.
 
 A record also lists its *inputs*: the beginning in the run's own setting, and all files that the run has read. A stored
 run is reused only while those are unchanged. If they alone have changed, the new runs get a further hash.
 
-A command that only shows results runs none of the code, and so compares only its syntax and its files.
+A command that only shows results runs none of the code, and so compares only its syntax, variables and files.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from aldsgd.records.inputs import MODULES, OUTPUT, Inputs, is_file, is_same, without_folder
+from aldsgd.records.inputs import MODULES, OUTPUT, VALUES, Inputs, is_file, is_same, without_folder
 from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import digest
@@ -65,10 +65,11 @@ class Probe(NamedTuple):
 
 
 class Stored(NamedTuple):
-    """What a finished or an interrupted run says about its code."""
+    """What a finished or an interrupted run says about its code. Its edit may have the same patch as the present."""
 
     inputs: Inputs
     run: Run | None = None
+    has_same_patch: bool = False
 
 
 @dataclass
@@ -94,6 +95,10 @@ class Version:
     _first_files: dict[str, str] = field(default_factory=dict)
     _first_hash: str | None = None
 
+    def __post_init__(self) -> None:
+        # The hash of its samples shows all that a data function has read, wherever the files lie on this machine.
+        self.source = {MODULES: self.code.modules_hash, VALUES: "" if self.kind == "data" else self.code.values.hash()}
+
     @property
     def kind(self) -> str:
         return str(self.use[0])
@@ -117,8 +122,8 @@ class Version:
 
     def present_value(self, name: str, execution: Execution | None) -> Any:
         """Return an input as it is now, or None if this command cannot know. Without an execution, no code runs."""
-        if name == MODULES:
-            return self.code.modules_hash
+        if name in self.source:
+            return self.source[name]
         if is_file(name):
             return self.code.present_hash(name)
         if self.produced.get(name) is None and name in self.probes and execution is not None:
@@ -139,7 +144,7 @@ class Version:
                 beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
             if None not in beginning:
                 self._first_files = self.code.early_files(paths)
-                files = sorted(self._first_files.values())
+                files = sorted(filter(None, [*self._first_files.values(), self.source[VALUES]]))
                 self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
         return self._first_hash or self.code.modules_hash
 
@@ -148,8 +153,9 @@ class Version:
         known_names = {without_folder(name): name for name in self._file_names(stored)}
 
         def fits(key_hash: str, each: Stored) -> bool:
-            inputs = {known_names.get(name, name): value for name, value in each.inputs.items()}
-            has_same_source = inputs.get(MODULES) == self.code.modules_hash or key_hash in self.code.earlier_hashes
+            inputs = {VALUES: ""} | {known_names.get(name, name): value for name, value in each.inputs.items()}
+            has_same_syntax = inputs.pop(MODULES, None) == self.code.modules_hash
+            has_same_source = has_same_syntax or each.has_same_patch or key_hash in self.code.earlier_hashes
             # The code may now choose another file. Records of version 0.9 have no beginning, and list fewer files.
             has_new_file = inputs.keys() & self.probes.keys() and self._first_files.keys() - inputs.keys()
             return has_same_source and not has_new_file and not self.changed(inputs, execution)
@@ -204,7 +210,7 @@ class Version:
         files = self.code.files(without=of_others - self.early_paths)
         self.expected |= files
         files |= dict.fromkeys(self.code.early_outputs(self.early_paths), OUTPUT)
-        return {MODULES: self.code.modules_hash} | files | {name: each for name, each in beginning.items() if each}
+        return {name: each for name, each in (self.source | files | beginning).items() if each}
 
 
 def _rounded(value: Any, digits: int = 3) -> Any:

@@ -3,7 +3,6 @@
 Only the user's own code, or an edit, makes this load torch.
 """
 
-import json
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -12,19 +11,21 @@ from pathlib import Path
 
 from aldsgd.records.inputs import Inputs, recorded_inputs
 from aldsgd.records.keys import file_name_only
+from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.certified import edits, file_of
-from aldsgd.tracking.opened_files import INPUTS_FILE
 from baselines import discovery
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.options import Execution
 from experiments.running.record import named_code
 from experiments.running.versions.edits import relevant_edits
 from experiments.running.versions.matching import Stored, Version, kinds_of, version_of
+from experiments.running.versions.run_inputs import noted_inputs
+from experiments.running.versions.unedited import earlier_patches
 from experiments.running.versions.users_code import code_of_edits, code_on_disk, file_options
 
 #: The configuration of a finished or an interrupted run, the inputs of each kind of its code, and the run if finished.
@@ -50,25 +51,26 @@ def present(
         with_edits: False asks for the runs of the unedited code.
     """
     store, wanted = RunStore(folder), edits() if with_edits else ()
-    configs = [config if _has_edits(config, wanted) else replace(config, edits=wanted) for config in configs]
+    configs = [
+        config if _has_edits(config, wanted) else replace(config, edits=wanted, stored_edits=()) for config in configs
+    ]
     open_configs = [config for config in configs if not config.is_held]
-    _match_users_code(open_configs, store, None if only_shows else execution or Execution())
-    return [config if config.is_held else _with_stored_paths(_with_version(config), store) for config in configs]
+    started = _match_users_code(open_configs, store, None if only_shows else execution or Execution())
+    entries = {_hash_in("edits", record): tuple(record["edits"]) for record, *_ in started if record.get("edits")}
+    return [each if each.is_held else _with_stored_paths(_with_version(each, entries), store) for each in configs]
 
 
 def _has_edits(config: RunConfig, wanted: Sequence[str]) -> bool:
     return [*map(file_of, config.edits)] == [*map(file_of, wanted)] if config.is_held else config.edits == wanted
 
 
-def _with_version(config: RunConfig) -> RunConfig:
-    """Give the edited files of a run the one hash of their version. Up to version 0.9, each had that of its syntax."""
+def _with_version(config: RunConfig, stored_entries: Mapping[str, tuple[str, ...]]) -> RunConfig:
+    """Give the edited files of a run the one hash of their version, and the entries of the runs with that hash."""
     if not (files := config.edited_files):
         return config
-    version = version_of("edits", config)
-    if version.key_hash in version.code.earlier_hashes:
-        return config
-    renamed = {edit: f"{edit.rpartition(':')[0]}:{version.key_hash}" for edit in config.edits if file_of(edit) in files}
-    return replace(config, edits=tuple(renamed.get(edit, edit) for edit in config.edits))
+    key_hash = version_of("edits", config).key_hash
+    renamed = (f"{edit.rpartition(':')[0]}:{key_hash}" if file_of(edit) in files else edit for edit in config.edits)
+    return replace(config, edits=tuple(renamed), stored_edits=stored_entries.get(key_hash, ()))
 
 
 def _with_stored_paths(config: RunConfig, store: RunStore) -> RunConfig:
@@ -83,25 +85,25 @@ def _was_started(record: dict, store: RunStore) -> bool:
     return store.load(record) is not None or (store.root / "checkpoints" / store.stem(record)).is_dir()
 
 
-def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: Execution | None) -> None:
+def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: Execution | None) -> list[Started]:
+    """Choose the hash of each piece of the user's code, and return the runs among which it was chosen."""
     versions: dict[int, tuple[Version, RunConfig]] = {}
     for config in configs:
         for kind in kinds_of(config):
             version = version_of(kind, config)
             if version.probes_of(config):
                 versions[id(version)] = version, config
-    if not versions:
-        return
-    started = [*_started_runs(store), *_interrupted_by_earlier_version(configs, store)]
+    started = [*_started_runs(store), *_interrupted_by_earlier_version(configs, store)] if versions else []
     # A data function comes first, since it may set variables that the rest of its module needs.
     for version, config in sorted(versions.values(), key=lambda pair: pair[0].kind != "data"):
         subject = _subject(version.kind, config.record())
-        stored, note = _by_hash(version.kind, subject, started), _note_of(store, subject)
+        stored, note = _by_hash(version, subject, started, store), _note_of(store, subject)
         version.match(stored, execution, _read_note(note))
         if execution is not None and stored.keys() - {version.key_hash}:
             with suppress(OSError):
                 note.parent.mkdir(parents=True, exist_ok=True)
                 note.write_text(version.key_hash, encoding="utf-8")
+    return started
 
 
 def _note_of(store: RunStore, subject: object) -> Path:
@@ -131,21 +133,19 @@ def _hash_in(kind: str, record: Mapping) -> str:
     return "".join(dict.fromkeys(str(edit).rpartition(":")[2] for edit in record["edits"]))
 
 
-def _by_hash(kind: str, subject: tuple, started: Sequence[Started]) -> dict[str, list[Stored]]:
-    stored = defaultdict(list)
+def _by_hash(version: Version, subject: tuple, started: Sequence[Started], store: RunStore) -> dict[str, list[Stored]]:
+    kind, stored = version.kind, defaultdict(list)
+    patches = earlier_patches(store, version.code) if kind == "edits" else ()
     for record, inputs, run in started:
-        if _subject(kind, record) == subject:
-            stored[_hash_in(kind, record)].append(Stored(inputs.get(kind, {}), run))
+        has_same_patch = edit_hash(record.get("edits") or ()) in patches
+        if has_same_patch or _subject(kind, record) == subject:
+            stored[_hash_in(kind, record)].append(Stored(inputs.get(kind, {}), run, has_same_patch))
     return stored
 
 
 def _started_runs(store: RunStore) -> Iterator[Started]:
-    for run in store.runs():
-        yield run.config, recorded_inputs(run), run
-    for path in (store.root / "checkpoints").glob(f"*/{INPUTS_FILE}"):
-        with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
-            noted = json.loads(path.read_bytes())
-            yield dict(noted["config"]), {kind: dict(each) for kind, each in noted["inputs"].items()}, None
+    yield from ((run.config, recorded_inputs(run), run) for run in store.runs())
+    yield from ((*noted, None) for noted in map(noted_inputs, (store.root / "checkpoints").glob("*")) if noted[0])
 
 
 def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStore) -> Iterator[Started]:
@@ -179,7 +179,7 @@ def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
     started = [*_started_runs(store)] if codes else []
     for kind, code in codes.items():
         version, subject = Version((kind, "on disk"), code, ()), _subject(kind, record)
-        version.match(_by_hash(kind, subject, started), None, _read_note(_note_of(store, subject)))
+        version.match(_by_hash(version, subject, started, store), None, _read_note(_note_of(store, subject)))
         if version.key_hash != _hash_in(kind, record):
             return False
     return True

@@ -1,17 +1,40 @@
 """Keep the inputs of the user's code with a run, from its start through its checkpoints to its record."""
 
 import json
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from aldsgd.records.inputs import Inputs, is_file
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.tracking.opened_files import INPUTS_FILE
+from aldsgd.tracking.source_digests import source_digests
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from experiments.running.record import named_code
 from experiments.running.versions.matching import kinds_of, version_of
+
+if TYPE_CHECKING:
+    from aldsgd.network.world import World
+
+
+def agree_on_source(configs: Sequence[RunConfig], world: "World") -> None:
+    """Raise ConfigError unless all ranks have the same source, and give their runs the keys that rank 0 computes.
+
+    The hash of a user's module in a key depends on the stored runs, which only rank 0 may be able to see.
+    """
+    if world.size == 1:
+        return
+    uses = [(kind, config) for config in configs for kind in named_code(vars(config))]
+    versions = world.together(lambda: {repr(version_of(*use).use): version_of(*use) for use in uses})
+    world.compare_source(
+        lambda: source_digests(files=[file for each in versions.values() for file in each.code.modules])
+    )
+    of_rank_0 = world.everyone({name: version.key_hash for name, version in versions.items()})[0]
+    for name in of_rank_0.keys() & versions.keys():
+        versions[name].key_hash = of_rank_0[name]
 
 
 def hold_inputs(config: RunConfig, execution: Execution) -> None:
@@ -36,13 +59,17 @@ def check_inputs(config: RunConfig, execution: Execution) -> None:
             raise ConfigError(f"{what} was changed after the command began; start it again")
 
 
+def noted_inputs(checkpoints: Path) -> tuple[dict, dict[str, Inputs]]:
+    """Return the record and the inputs beside the checkpoints of a run. Both are empty if they cannot be read."""
+    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
+        noted = json.loads((checkpoints / INPUTS_FILE).read_bytes())
+        return dict(noted["config"]), {kind: dict(each) for kind, each in noted["inputs"].items()}
+    return {}, {}
+
+
 def inputs_of(config: RunConfig, execution: Execution, checkpoints: Path) -> dict[str, Inputs]:
     """Return what the user's code of a run has used so far, also before the run was resumed."""
-    earlier = {}
-    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
-        earlier = {
-            kind: dict(each) for kind, each in json.loads((checkpoints / INPUTS_FILE).read_bytes())["inputs"].items()
-        }
+    _, earlier = noted_inputs(checkpoints)
     return {
         kind: earlier.get(kind, {}) | version_of(kind, config).inputs(config, execution) for kind in kinds_of(config)
     }

@@ -14,7 +14,6 @@ from dataclasses import dataclass, field
 from functools import cache, lru_cache
 from importlib.machinery import PathFinder
 from importlib.metadata import PathDistribution
-from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -24,11 +23,12 @@ from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state, opened_files, source
-from aldsgd.tracking.certified import edits
-from aldsgd.tracking.imports import imported_files, syntax_nodes
+from aldsgd.tracking.certified import edits, file_of
+from aldsgd.tracking.imports import folders_with, imported_files, packages_around
 from aldsgd.tracking.opened_files import Read
-from aldsgd.tracking.syntax import syntax_hash
+from aldsgd.tracking.syntax import syntax_hash, syntax_nodes
 from aldsgd.tracking.users_modules import OURS, imported, of_the_user
+from aldsgd.tracking.values import LoadedValues
 
 #: The fields of a configuration that decide how its data is read.
 DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
@@ -51,6 +51,7 @@ class Code:
         mentioned: The files that its string constants name. Compiled libraries open files without an audit event. No
             beginning shows such a file to ``--show``, or if a model reads it only later in a run.
         earlier_hashes: The hashes that versions up to 0.9 put into keys, if those knew all of this code.
+        values: The environment variables and the constants that it reads.
         key_hashes: The hash that ``matching.py`` has chosen for each ``use_of`` this code.
     """
 
@@ -61,6 +62,9 @@ class Code:
     mentioned: list[Read]
     earlier_hashes: Collection[str] = ()
     key_hashes: dict[tuple, str] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.values = LoadedValues(self.modules)
 
     def key_hash(self, use: tuple) -> str:
         """Return the hash for a key. Until the code has been checked, that is the hash of its syntax."""
@@ -141,8 +145,12 @@ def code_of(name: str) -> Code:
     if module.__name__ not in _LOADED or _LOADED[module.__name__][0] is not module.__spec__:
         with of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
             code = _read_module(Path(os.path.abspath(inspect.getfile(module))), module.__name__)
-        module_state.watch(file for file in code.modules if source.is_users_file(str(file)))
+        module_state.watch(file for file in code.modules if source.is_users_file(file))
         _LOADED[module.__name__] = module.__spec__, code
+    elif stale := _LOADED[module.__name__][1].values.stale_modules():
+        for each in stale:
+            del sys.modules[each]
+        return code_of(name)
     return _LOADED[module.__name__][1]
 
 
@@ -159,19 +167,19 @@ def code_on_disk(name: str) -> Code:
 
 def code_of_edits(files: tuple[str, ...]) -> Code:
     """Return the code of some edited files of this project, with the modules that they bring in."""
-    return _read_edits(tuple(edit for edit in edits() if edit.partition(":")[0] in files))
+    return _read_edits(tuple(edit for edit in edits() if file_of(edit) in files))
 
 
 @cache
 def _read_edits(entries: tuple[str, ...]) -> Code:
     paths = source.project_files()
-    edited = {Path(paths[entry.partition(":")[0]]) for entry in entries}
+    edited = {Path(paths[file_of(entry)]) for entry in entries}
     scripts = {Path(path) for name, path in paths.items() if name.startswith(("experiments/", "figures/"))}
     modules: dict[Path, bytes] = {}
     for file in edited:
         # The library never imports the scripts, so a module that an edit takes from among them is the user's.
         helpers = set() if file in scripts else scripts
-        modules |= imported_files(file, _folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
+        modules |= imported_files(file, folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
     opened_files.watch_files(modules.keys() - edited, edited=edited)
     module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parents[1]))
     earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
@@ -179,10 +187,6 @@ def _read_edits(entries: tuple[str, ...]) -> Code:
     return Code(
         installation.PACKAGE.parent, modules, digest(repr([entries, _syntax_of(modules)])), {}, mentioned, earlier
     )
-
-
-def _is_users(path: Path) -> bool:
-    return source.is_users_file(str(path)) or path in _locally_installed()
 
 
 def _syntax_of(modules: Mapping[Path, bytes]) -> str:
@@ -202,29 +206,17 @@ def _read_module(file: Path, module: str) -> Code:
     beside = imported_files(file, lambda package: [root], lambda path: not is_foreign(path))
     if module in HASHED_AS_BYTES:
         return Code(root, {}, digest(beside[file]), beside, [], [digest(beside[file])])
-    modules = imported_files(file, lambda package: [root, *_folders_with(package)], is_users)
+    modules = imported_files(file, lambda package: [root, *folders_with(package)], is_users)
     # Importing a module also runs the __init__.py of each package around it.
-    packages = {package for path in modules for package in _packages_around(path) if source.is_users_file(str(package))}
+    packages = {package for path in modules for package in packages_around(path) if source.is_users_file(package)}
     modules |= {package: source.read(package) for package in packages}
     code = Code(root, modules, _syntax_of(modules), beside, list(_mentioned_files(modules)))
     code.earlier_hashes = code.bytes_hash, code.modules_hash
     return code
 
 
-def _folders_with(package: str) -> list[Path]:
-    """Return the folders from which Python would import a top-level module or package."""
-    with suppress(ImportError, ValueError):
-        if spec := find_spec(package):
-            places = spec.submodule_search_locations or ([spec.origin] if spec.origin and spec.has_location else [])
-            return [Path(os.path.abspath(place)).parent for place in places]
-    return []
-
-
-def _packages_around(file: Path) -> Iterator[Path]:
-    for folder in file.parents:
-        if not source.exists(folder / "__init__.py"):
-            return
-        yield folder / "__init__.py"
+def _is_users(path: Path) -> bool:
+    return source.is_users_file(path) or path in _locally_installed()
 
 
 @cache

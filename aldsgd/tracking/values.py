@@ -1,0 +1,172 @@
+"""Find the environment variables and the constants that the user's code reads. None is ever stored in clear."""
+
+import ast
+import hashlib
+import os
+import re
+import warnings
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Set
+from contextlib import suppress
+from enum import Enum
+from pathlib import Path
+from types import CodeType, FunctionType, ModuleType
+from typing import Any
+
+from aldsgd.support.as_python import ours, plain
+from aldsgd.tracking import source
+from aldsgd.tracking.certified import METHOD_FILES, edited_paths
+from aldsgd.tracking.module_state import is_large
+from aldsgd.tracking.opened_files import command_number
+from aldsgd.tracking.syntax import parse
+from aldsgd.tracking.used_variables import Used, nested_code, used_by
+
+#: These variables say where a run is trained. They differ between its processes, and when it resumes in another job.
+_OF_HOST = re.compile(
+    r"(LOCAL_|GROUP_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)|(TORCHELASTIC|SLURM|PBS|OMPI|PMIX?)_(?!ARRAY)\w+"
+    r"|\w+_(VISIBLE_DEVICES|NUM_THREADS)|ALDSGD_(DATA|CACHE)|HOME|HOSTNAME|USER|(PYTHON)?PATH|PWD|TMPDIR|TERM|DISPLAY|_"
+)
+#: Code that uses one of these may compute the name of a variable.
+_READERS = {"environ", "environb", "getenv", "getenvb", "expandvars", "BaseSettings"}
+#: The seeds of one configuration differ in constants with such a name.
+_OF_SEED = re.compile("seed|device", re.IGNORECASE)
+#: The variables that a run of this process has changed. They are logs, caches or counters, and no constants.
+_changing: set[str] = set()
+
+
+def conceal(values: object) -> str:
+    """Return a hash, or "" for no values. It is slow on purpose, since one of the values may be a password."""
+    return hashlib.pbkdf2_hmac("sha256", repr(values).encode(), b"aldsgd", 100_000).hex()[:16] if values else ""
+
+
+def _strings_and_names(codes: Iterable[CodeType]) -> tuple[set[str], set[str]]:
+    inner = [each for code in codes for each in nested_code(code)]
+    constants = [value for code in inner for value in code.co_consts]
+    constants += [part for value in constants if isinstance(value, tuple | frozenset) for part in value]
+    texts = {os.fsdecode(value) for value in constants if isinstance(value, str | bytes)}
+    return texts, {name for code in inner for name in code.co_names}
+
+
+def variables_read(codes: Iterable[CodeType], constants: Iterable[str] = ()) -> dict[str, str]:
+    """Return the environment variables whose names the strings of some code spell, whole or word by word.
+
+    Unlike watching the code, this also finds a variable that is read late in a run, or through a library.
+    """
+    strings, names = _strings_and_names(codes)
+    strings = {text for text in (*strings, *constants) if " " not in text}
+    parts = strings if names & _READERS else ()
+    words = {word for text in parts for word in re.findall("[A-Z]+", text.upper())}
+    prefixes = tuple(text for text in parts if re.fullmatch(r"[A-Z]\w*_", text))
+
+    def is_spelled(name: str) -> bool:
+        return name in strings or name.startswith(prefixes) or set() < {*re.findall("[A-Z]+", name.upper())} <= words
+
+    return {name: os.environ[name] for name in sorted(os.environ) if is_spelled(name) and not _OF_HOST.fullmatch(name)}
+
+
+def _describe(name: str, value: Any, mentioned: Collection[str], depth: int = 5) -> Any:
+    """Return a value as text, or None if it is no setting. Of an object, only the attributes that code names count."""
+    if not depth or name.startswith("__") or _OF_SEED.search(name) or isinstance(value, ModuleType) or is_large(value):
+        return None
+    if isinstance(value, int | float | complex | str | bytes | range | Enum) or type(value).__name__ == "dtype":
+        return repr(value)
+    with suppress(Exception):  # it may be any object
+        if callable(value) and hasattr(value, "__name__"):  # as in ACTIVATION = torch.tanh
+            return value.__name__ if value.__name__ != name else None
+        if hasattr(value, "ndim"):
+            return repr(plain(value))
+        if isinstance(value, Mapping):
+            keys = [key for key in value if key in mentioned] or list(value)
+            parts = [(str(key), value[key]) for key in keys]
+        elif isinstance(value, list | tuple | Set):
+            parts = [("", part) for part in (sorted(value, key=repr) if isinstance(value, Set) else value)]
+        else:
+            attributes = () if ours(type(value)) else getattr(value, "__slots__", None) or vars(value)
+            parts = [(attribute, getattr(value, attribute)) for attribute in attributes if attribute in mentioned]
+        described = [(key, _describe(key, part, mentioned, depth - 1)) for key, part in parts]
+        return [pair for pair in described if pair[1]]
+    return None
+
+
+def _bytecode(used: Used) -> list[CodeType]:
+    return [each.__code__ for each in used.code if isinstance(each, FunctionType)]
+
+
+def constants_read(used: Used, further: Iterable[tuple[str, Any]] = ()) -> dict[str, Any]:
+    """Describe the constants that some code reads from modules, classes and closures, by names such as "lazy.K"."""
+    mentioned = set.union(*_strings_and_names(_bytecode(used)))
+    owners: dict[Any, Iterable[str]] = {each: vars(each) for each in used.code if isinstance(each, type)}
+    named = [
+        (owner.__name__, name, vars(owner).get(name))
+        for owner, names in (owners | used.names).items()
+        for name in sorted(mentioned.intersection(names))
+    ]
+    named += [(str(place), name, value) for place, (name, value) in enumerate([*used.bound, *further])]
+    return {f"{owner}.{name}": text for owner, name, value in named if (text := _describe(name, value, mentioned))}
+
+
+class RunConstants:
+    """The constants and environment variables that a run from Python reads, as they are when it is created.
+
+    A program may change them for its next run before it saves this one.
+    """
+
+    def __init__(self, method: object, *objects: object) -> None:
+        self.objects = method, *filter(callable, objects), *source.loaded_modules(edited_paths(METHOD_FILES)).values()
+        self.first = constants_read(used := used_by(*self.objects))
+        self.variables = variables_read(_bytecode(used), re.findall(r"\w+", repr([*self.first.values()])))
+        # The constructor may have copied a value that is gone by now. What it derives from a seed must not count.
+        is_seeded = "seed" in vars(method).get("made_with", {})
+        self.attributes = [] if is_seeded or not (self.first or self.variables) else [("method", method)]
+        self.first = constants_read(used, self.attributes)
+
+    def drop_changed(self) -> None:
+        """Stop counting the variables that the run has changed."""
+        now = constants_read(used_by(*self.objects), self.attributes)
+        _changing.update(name for name in self.first.keys() | now.keys() if self.first.get(name) != now.get(name))
+
+    def hash(self) -> str:
+        """Return a hash that does not depend on the names of the modules, or "" if the run reads nothing."""
+        constants = [(name.rpartition(".")[2], text) for name, text in self.first.items() if name not in _changing]
+        return conceal([*constants, *self.variables.items()])
+
+
+class LoadedValues:
+    """The same for the modules that a command loads. A notebook may change them before it runs a command."""
+
+    def __init__(self, modules: Mapping[Path, bytes]) -> None:
+        self.trees = {str(path): tree for path, content in modules.items() if (tree := parse(content))}
+        self.bytecode: list[CodeType] = []
+        for path, tree in self.trees.items():
+            with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):  # importing the file reports them
+                self.bytecode.append(compile(tree, path, "exec"))
+        self.command, self.first_variables = command_number(), variables_read(self.bytecode)
+        self.first_constants = self._constants()
+        for name, module in source.loaded_modules(self.trees).items():
+            for statement in self.trees[os.path.abspath(str(module.__file__))].body:
+                match statement:
+                    case ast.Assign(targets=[ast.Name(id=variable)], value=ast.Constant(value=value)):
+                        self.first_constants[f"{name}.{variable}"] = repr(value)
+
+    def _constants(self) -> dict[str, Any]:
+        """Describe the constants that the code itself assigns only once."""
+        nodes = (node for tree in self.trees.values() for node in ast.walk(tree))
+        targets = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store))
+        counts = Counter(getattr(node, "id", None) or getattr(node, "attr", None) for node in targets)
+        constants = constants_read(used_by(*source.loaded_modules(self.trees).values()))
+        return {name: text for name, text in constants.items() if counts[name.rpartition(".")[2]] == 1}
+
+    def stale_modules(self) -> list[str]:
+        """Return the modules that a new command must import again, because one of their variables has changed."""
+        is_new_command, self.command = self.command != command_number(), command_number()
+        is_stale = is_new_command and variables_read(self.bytecode) != self.first_variables
+        return list(source.loaded_modules(self.trees)) if is_stale else []
+
+    def hash(self) -> str:
+        """Return a hash of the variables and of the changed constants, or "" if there are none."""
+        changed = {
+            name: text for name, text in self._constants().items() if text != self.first_constants.get(name, text)
+        }
+        # The code may set a variable itself, so a command's processes share the hash from its start.
+        subject = f"variables of {sorted(self.trees)} in command {command_number()}"
+        return str(source.facts.setdefault(subject, conceal(variables_read(self.bytecode)))) + conceal(changed)
