@@ -61,6 +61,7 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         "content": {"data": data},
         "diverged": trainer.diverged,
         "fingerprint": fingerprint,
+        "arguments": [name for name, _ in _arguments("method", trainer.algorithm)],
     }
     names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
@@ -91,11 +92,14 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
 
 
 def _without_new_options(run: Run, store: RunStore, trainer: Any) -> Run:
-    """Let a run join the seeds that were saved before its method got an option, if that has its default."""
-    defaults = {option.name.replace(".", "_") for option in options_of("method", trainer.algorithm) if option.usual}
+    """Let a run join the seeds that were saved before its method got an argument, if that has its default."""
+    defaults = {option.name for option in options_of("method", trainer.algorithm) if option.usual}
+    defaults &= set(run.meta["extra"]["arguments"])
     for stored in store.runs():
-        config = {name: value for name, value in run.config.items() if name in stored.config or name not in defaults}
-        if key(config | {"seed": None}) == key(stored.config | {"seed": None}):
+        known = stored.meta.get("extra", {}).get("arguments", defaults)
+        new = {name.replace(".", "_") for name in defaults.difference(known)}
+        config = {name: value for name, value in run.config.items() if name not in new}
+        if new and key(config | {"seed": None}) == key(stored.config | {"seed": None}):
             return replace(run, config=config)
     return run
 
@@ -123,7 +127,9 @@ def _method_fields(trainer: Any) -> dict[str, Any]:
     found: dict[str, Any] = {"graph": None, "graphs": 1}
     if isinstance(graphs, tuple) and graphs:
         found = {"graph": str(getattr(graphs[0], "name", "custom")).removesuffix(":A"), "graphs": len(graphs)}
-    unused_seeds = set(_unused_seeds("method", trainer.algorithm))
+    # Nobody has given these seeds, and their methods draw no random numbers.
+    methods = [("method", trainer.algorithm), *_arguments("method", trainer.algorithm)]
+    unused_seeds = {f"{name}.seed" for name, each in methods if getattr(each, "run_seed", 0) is None}
     for option in options_of("method", trainer.algorithm):
         is_runs_seed = option.name.endswith(".seed") and (option.usual or option.value == trainer.settings.seed)
         if option.value is not None and not is_runs_seed and option.name not in unused_seeds:
@@ -131,12 +137,11 @@ def _method_fields(trainer: Any) -> dict[str, Any]:
     return found
 
 
-def _unused_seeds(name: str, method: Any) -> Iterator[str]:
-    """Yield the names of the seeds that nobody has given, in methods that draw no random numbers."""
-    if getattr(method, "run_seed", 0) is None:
-        yield f"{name}.seed"
+def _arguments(name: str, method: Any) -> Iterator[tuple[str, Any]]:
+    """Yield the arguments of a method and of the methods among them, by names such as "method.core.weights"."""
     for argument, value in getattr(method, "made_with", {}).items():
-        yield from _unused_seeds(f"{name}.{argument}", value)
+        yield f"{name}.{argument}", value
+        yield from _arguments(f"{name}.{argument}", value)
 
 
 def _setting_fields(trainer: Any) -> dict[str, Any]:

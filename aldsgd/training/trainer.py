@@ -162,9 +162,7 @@ class Trainer:
         return self.stepper.diverged
 
     def train_epoch(self, epoch: int, on_step: OnStep = lambda step, losses: None) -> Tensor:
-        """Train one epoch (counted from 0) and return the mean training loss of each worker in this process, in
-        float64.
-        """
+        """Train one epoch (counted from 0) and return the mean training loss of each hosted worker, in float64."""
         set_run_seed(self.algorithm, self.settings.seed)  # another trainer may share the method
         choose_engine(self)
         unfinished, self.unfinished = self.unfinished, None

@@ -2,10 +2,12 @@
 
 import re
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from aldsgd.data.catalogue import DATASETS
 from aldsgd.records.store import RunStore
 from aldsgd.tracking import certified, source
 from aldsgd.tracking.syntax import syntax_hash
@@ -154,3 +156,19 @@ def test_an_edited_checkout_trains_the_edited_code(tmp_path):
     with open(tmp_path / "aldsgd" / "al_dsgd.py", "a") as file:
         file.write("ALDSGD.step = lambda self, t: self.core.step(t)\n")
     assert len(losses()) == 2
+
+
+def test_an_edit_of_a_dataset_concerns_only_the_runs_on_it(edit):
+    edit("aldsgd/data/catalogue.py", r"mean=\(0\.4377", "mean=(0.5")
+    on_svhn, on_cifar = (RunConfig(dataset=name, edits=certified.edits()) for name in ("svhn", "cifar10"))
+    assert on_svhn.edited_files == ["aldsgd/data/catalogue.py"] and on_cifar.key == RunConfig(dataset="cifar10").key
+    edit("aldsgd/data/catalogue.py", "augment: bool = False", "augment: bool = True")  # which is in no row
+    assert on_cifar.but(edits=certified.edits()).key != on_cifar.key
+
+
+def test_the_statistics_of_a_new_dataset_are_in_its_keys(monkeypatch):
+    keys = set()
+    for mean in (0.1, 0.2):
+        monkeypatch.setitem(DATASETS, "new", replace(DATASETS["mnist"], mean=(mean,)))
+        keys.add(RunConfig(dataset="new").key)
+    assert len(keys) == 2

@@ -92,10 +92,20 @@ def test_a_builder_may_seed_itself(tmp_path):
 def test_new_seeds_join_those_of_version_0_9_unless_they_differ(tmp_path):
     trained(0, network(nn.ReLU)).save_run(tmp_path / "new")
     [run] = RunStore(tmp_path / "new").runs()
-    del run.config["model_source"], run.meta["extra"]["fingerprint"]
+    del run.config["model_source"], run.config["constants_source"], run.meta["extra"]["fingerprint"]
     with RunStore(tmp_path).writer(run.config, {}) as writer:
         writer.append(trained(0, network(nn.ReLU)).rows)
         writer.finish(run.meta["extra"])
     for seed, activation in ((1, nn.ReLU), (2, nn.Tanh)):
         trained(seed, network(activation)).save_run(tmp_path)
+    assert sorted(read_results(tmp_path).groupby("label")["seed"].unique().map(list)) == [[0, 1], [2]]
+
+
+def test_new_seeds_join_those_from_before_an_argument_was_added(tmp_path):
+    data = load("digits").subset(64, 16)
+    for seed, options in enumerate([{}, {}, {"form": "combine_while_adapt"}]):
+        method = DPSGD(ring(4), **options)
+        if seed == 0:
+            del method.made_with["form"]
+        train(method, "logistic", data, epochs=1, seed=seed).save_run(tmp_path)
     assert sorted(read_results(tmp_path).groupby("label")["seed"].unique().map(list)) == [[0, 1], [2]]
