@@ -60,7 +60,7 @@ def _inherit(path: str) -> None:
         os.unlink(path)
         _copies.update(copies)
         facts.update(known)
-        loaded_too_early.extend(filter(_is_edited, map(_file_of, loaded_modules(_copies).values())))
+        loaded_too_early.extend(filter(_is_edited, (str(each.__file__) for each in loaded_modules(_copies).values())))
 
 
 @contextmanager
@@ -148,12 +148,8 @@ def is_installed(path: str) -> bool:
 
 def loaded_modules(files: Collection[str]) -> dict[str, ModuleType]:
     """Return the loaded modules that come from some files, by their names. Lazy modules stay lazy."""
-    modules = [module for module in list(sys.modules.values()) if type(module) is ModuleType] if files else []
-    return {module.__name__: module for module in modules if _file_of(module) in files}
-
-
-def _file_of(module: ModuleType) -> str:
-    return os.path.abspath(str(vars(module).get("__file__")))
+    modules = (module for module in list(sys.modules.values()) if type(module) is ModuleType) if files else ()
+    return {module.__name__: module for module in modules if vars(module).get("__file__") in files}
 
 
 def _is_edited(path: str) -> bool:
@@ -169,9 +165,8 @@ def differs_from_disk() -> bool:
         return any(map(_is_edited, _project_paths()))
     # Without copies from the start, only the time of a file's last change can tell.
     try:
-        return any(
-            os.stat(_file_of(each)).st_ctime > _IMPORTED_AT for each in loaded_modules(_project_paths()).values()
-        )
+        loaded = loaded_modules(_project_paths()).values()
+        return any(os.stat(str(module.__file__)).st_ctime > _IMPORTED_AT for module in loaded)
     except OSError:
         return True
 

@@ -143,7 +143,7 @@ class LoadedValues:
         self.command, self.first_variables = command_number(), variables_read(self.bytecode)
         self.first_constants = self._constants()
         for name, module in source.loaded_modules(self.trees).items():
-            for statement in self.trees[os.path.abspath(str(module.__file__))].body:
+            for statement in self.trees[str(module.__file__)].body:
                 match statement:
                     case ast.Assign(targets=[ast.Name(id=variable)], value=ast.Constant(value=value)):
                         self.first_constants[f"{name}.{variable}"] = repr(value)
