@@ -8,7 +8,7 @@ separately, on CIFAR-10 with 8 workers on the 53.8 % graphs.
     python -m experiments.ablation --data DIR      first train what is missing
     python -m experiments.ablation --lambda-n 0.1  another coefficient; parts that are off stay off
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/ablation.py.
 """
 

@@ -8,7 +8,7 @@ every edge, each with and without leaders, and shows every worker's final accura
     python -m experiments.baseline_audit             table and figure from results/
     python -m experiments.baseline_audit --data DIR  first train what is missing
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/baseline_audit.py.
 """
 

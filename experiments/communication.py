@@ -10,7 +10,7 @@ bytes only if it reaches an accuracy in fewer steps.
     python -m experiments.communication --data DIR      first train what is missing
     python -m experiments.communication --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/communication.py.
 """
 

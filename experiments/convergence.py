@@ -10,7 +10,7 @@ of its base algorithm, and its accuracy above.
     python -m experiments.convergence --data DIR      first train what is missing
     python -m experiments.convergence --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/convergence.py.
 """
 

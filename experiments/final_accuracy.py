@@ -11,7 +11,7 @@ gains on both base algorithms.
     python -m experiments.final_accuracy --data DIR      first train what is missing
     python -m experiments.final_accuracy --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/final_accuracy.py.
 Preset long trains the small ResNet for 200 epochs. Its rule, and those for the three verdicts of
 preset paper, are in docs/preregistration.md.

@@ -17,7 +17,7 @@ apply the rules of docs/preregistration.md to all recorded seeds of that preset.
     python -m experiments.main_result --data DIR      first train what is missing
     python -m experiments.main_result --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/main_result.py.
 """
 

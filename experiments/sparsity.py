@@ -11,7 +11,7 @@ leaves out MATCHA, and preset paper adds AL-DSGD on two graphs, as in the author
     python -m experiments.sparsity --data DIR      first train what is missing
     python -m experiments.sparsity --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. Only --details adds our extended study, in
+--list gives the running times. Only --details adds our extended study, in
 experiments/studies/extended/sparsity.py. The rules for the three verdicts of preset paper, on the
 reported range of gains, are in docs/preregistration.md.
 """

@@ -42,6 +42,7 @@ NOT_RUN = {
     r"^torchrun .* -m ": "loads torch in several processes, as tests/network/test_distributed.py does",
     r"^torchrun .* mine\.py": "tests/own_loop/test_decentralized.py runs it",
     r"own_loop\.launch|tools\.lost_workers": "needs torchft; tests/own_loop/test_lost_workers.py",
+    r"experiments\.download": "downloads CIFAR; tests/data/test_downloads.py",
     r"pip install|^source ": "downloads; .ci/run and tests/support/test_install.py install in these ways",
     r"^make (test|test-all|lint)$": ".ci/run runs it",
     r"^make (api|tables|figures|clean)": "rewrites or deletes files of the checkout, which other tests compare",
