@@ -144,14 +144,16 @@ def test_after_sigkill_a_run_resumes_only_with_the_file_that_it_has_read(project
     killer = """
 class Killed(Method):
     def update(self, step, state, gradients, local):
-        if os.environ.get("MY_KILL") and any(Path("a").glob("checkpoints/*/epoch-000002")):
+        if Path("kill").is_dir() and any(Path("a").glob("checkpoints/*/epoch-000002")):
             os.kill(os.getpid(), 9)
         yield from super().update(step, state, gradients, local)
 """
     Path("my_code.py").write_text(CODE + killer)
     method = "--method", "my_code:Killed"
     arguments = "-m", "experiments.run", *OPTIONS, *method, "--results", "a"
-    assert warm.run(arguments, Path.cwd(), MY_KILL="yes", PYTHONPATH=str(warm.ROOT)).returncode == -signal.SIGKILL
+    Path("kill").mkdir()
+    assert warm.run(arguments, Path.cwd(), PYTHONPATH=str(warm.ROOT)).returncode == -signal.SIGKILL
+    Path("kill").rmdir()
     project.set("once", 1)
     assert "resuming" not in project.command("a", *method).out
     project.set("once", 0)
