@@ -65,8 +65,10 @@ def _bound_to(function: Any) -> Iterator[tuple[str, Any]]:
         yield from ((name, cell.cell_contents) for name, cell in cells)
 
 
-def _is_settings_object(value: object) -> bool:
-    return hasattr(value, "__dict__") and not callable(value) and "made_with" not in vars(value)
+def _is_settings_object(name: object, value: object) -> bool:
+    """Return whether an argument is an object whose attributes no record shows, such as a namespace or a schedule."""
+    is_known = type(value) is dict or hasattr(value, "__name__") or hasattr(value, "made_with")
+    return isinstance(name, str) and not is_known
 
 
 def used_by(*objects: object) -> Used:
@@ -107,11 +109,14 @@ def used_by(*objects: object) -> Used:
                 value.func,
                 *(note_bound(value) if is_users_module(getattr(value.func, "__module__", "")) else ()),
             ]
+        elif isinstance(value, dict | list | tuple):
+            entries = (value.items() if isinstance(value, dict) else enumerate(value)) if len(value) < 100 else ()
+            objects_in = [(name, each) for name, each in entries if hasattr(each, "__dict__") or type(each) is dict]
+            used.bound.extend(pair for pair in objects_in if _is_settings_object(*pair))
+            waiting += [each for _, each in objects_in]
         else:
             attributes = getattr(value, "__dict__", {})  # a cached function is an object that wraps it
-            arguments = attributes.get("made_with", {})
-            used.bound.extend((name, each) for name, each in arguments.items() if _is_settings_object(each))
-            waiting += [type(value), attributes.get("__wrapped__"), *arguments.values()]
+            waiting += [type(value), attributes.get("__wrapped__"), attributes.get("made_with")]
     return used
 
 

@@ -101,7 +101,10 @@ def constants_read(used: Used, further: Iterable[tuple[str, Any]] = ()) -> dict[
         for owner, names in (owners | used.names).items()
         for name in sorted(mentioned.intersection(names))
     ]
-    named += [(str(place), name, value) for place, (name, value) in enumerate([*used.bound, *further])]
+    counts = Counter[str]()  # two closures may have the same variable
+    for name, value in (*used.bound, *further):
+        counts[name] += 1
+        named.append((str(counts[name]), name, value))
     return {f"{owner}.{name}": text for owner, name, value in named if (text := _describe(name, value, mentioned))}
 
 
@@ -113,17 +116,23 @@ class RunConstants:
 
     def __init__(self, method: object, *objects: object) -> None:
         self.objects = method, *filter(callable, objects), *source.loaded_modules(edited_paths(METHOD_FILES)).values()
-        self.first = constants_read(used := used_by(*self.objects))
-        self.variables = variables_read(_bytecode(used), re.findall(r"\w+", repr([*self.first.values()])))
+        self._read()
+
+    def _read(self) -> None:
+        self.used = used_by(*self.objects)
+        constants = constants_read(self.used)
+        self.variables = variables_read(_bytecode(self.used), re.findall(r"\w+", repr([*constants.values()])))
         # The constructor may have copied a value that is gone by now. What it derives from a seed must not count.
-        is_seeded = "seed" in vars(method).get("made_with", {})
-        self.attributes = [] if is_seeded or not (self.first or self.variables) else [("method", method)]
-        self.first = constants_read(used, self.attributes)
+        is_seeded = "seed" in vars(method := self.objects[0]).get("made_with", {})
+        self.attributes = [] if is_seeded or not (constants or self.variables) else [("method", method)]
+        self.first = constants_read(self.used, self.attributes)
 
     def drop_changed(self) -> None:
-        """Stop counting the variables that the run has changed."""
-        now = constants_read(used_by(*self.objects), self.attributes)
+        """Stop counting the variables that the run has changed, and add those of modules that it has imported."""
+        now = constants_read(self.used, self.attributes)
         _changing.update(name for name in self.first.keys() | now.keys() if self.first.get(name) != now.get(name))
+        if used_by(*self.objects).names.keys() - self.used.names.keys():
+            self._read()
 
     def hash(self) -> str:
         """Return a hash that does not depend on the names of the modules, or "" if the run reads nothing."""

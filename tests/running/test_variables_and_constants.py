@@ -142,6 +142,7 @@ CONSTANTS = {
     "closure": ("period()", "def constant(k):\n    return lambda: k\nperiod = constant({})"),
     "partial": ("period()", "def same(k):\n    return k\nperiod = functools.partial(same, {})"),
     "other module": ("my_config.K", "import my_config\nmy_config.K = {}"),
+    "table of functions": ("RULES['a']()", "K = {}\nRULES = dict(a=lambda: K)"),
     "variable": ("os.environ[NAME]", "NAME = 'MY_PERIOD'\nos.environ[NAME] = '{}'"),
 }
 
@@ -182,3 +183,32 @@ def test_seeds_logs_and_caches_are_no_constants():
     for module.SEED in range(3):
         trained(module.SEED).save_run("a")
     assert seeds() == [[0, 1, 2]]
+
+
+@pytest.mark.parametrize("schedule", ["lambda t: 1 / K", "Decay(K)"])
+def test_a_constant_in_the_argument_of_a_variant_counts(schedule):
+    head = f"""
+from aldsgd import ALDSGD
+class Variant(ALDSGD):
+    def __init__(self, core, **others):
+        super().__init__(core, **others)
+class Decay:
+    def __init__(self, k): self.k = k
+    def __call__(self, t): return 1 / self.k
+def variant():
+    return Variant(DPSGD(ring(4)), p1={schedule})
+"""
+    for seed, value in enumerate((10, 10, 20)):
+        write(10, f"K = {value}{head}")
+        trained(seed, importlib.import_module("my_lazy").variant()).save_run("a")
+    assert seeds() == [[0, 1], [2]]
+
+
+def test_a_constant_of_a_module_that_the_run_imports_counts():
+    write("t and period()", "def period():\n    from my_config import K\n    return K")
+    for seed, value in enumerate((10, 10, 20)):
+        Path("my_config.py").write_text(f"K = {value}")
+        if seed != 1:  # the second run finds it imported
+            forget()
+        trained(seed).save_run("a")
+    assert seeds() == [[0, 1], [2]]
