@@ -1,31 +1,8 @@
 """AL-DSGD on the command line, and the names and looks of its variants in comparisons."""
 
-from dataclasses import dataclass
-from typing import Any
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.method.catalogue import Look, Method, OnCore, Setting, Variant, option
-from aldsgd.support.errors import checked_choice
-
-TIMINGS = ("constant", "rate", "late")
-
-
-@dataclass(frozen=True)
-class Timed(OnCore):
-    """Options of AL-DSGD beside its arguments."""
-
-    timing: str = option(
-        "constant",
-        "when leaders act: constant (at full strength throughout), rate (in proportion to the learning rate) or "
-        "late (only in the second half of training)",
-        TIMINGS,
-    )
-
-    def further(self, setting: Setting) -> dict[str, Any]:
-        checked_choice("timing", self.timing, TIMINGS)
-        half = setting.epochs * setting.steps_per_epoch // 2
-        late = {"late": lambda t: float(t >= half)}.get(self.timing)
-        return {"share": setting.rate() if self.timing == "rate" else late}
+from aldsgd.method.catalogue import Look, Method, Timed, Variant
 
 
 def _variant(look: Look | None, standard=False, **changes) -> Variant:

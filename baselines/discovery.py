@@ -9,15 +9,22 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property, reduce
-from importlib import import_module
 from operator import attrgetter, or_
 from pathlib import Path
-from typing import Annotated, Any, get_args
+from typing import Any
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.al_dsgd_variants import Timed
 from aldsgd.method.algorithm import Wrapper
-from aldsgd.method.catalogue import Look, Method, OnCore, Option, Options, Setting, Variant, arguments_of
+from aldsgd.method.catalogue import (
+    Look,
+    Method,
+    Options,
+    Setting,
+    Variant,
+    arguments_with_inherited,
+    as_options,
+    entries_of,
+)
 from aldsgd.method.schedule import KINDS
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import tuples
@@ -26,11 +33,6 @@ from aldsgd.support.installation import baselines_folder
 
 from .dpsgd import DPSGD, Weights
 from .matcha import MATCHA
-
-
-def entries_of(module: str) -> list[Method]:
-    """The entries that stand in a module."""
-    return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
 
 
 def _modules_in(subfolder: str) -> list[str]:
@@ -123,7 +125,7 @@ def nested_methods(entry: Method, options: Mapping[str, Any], graph: str | None)
     """Return a method and those that it wraps, from the outermost on, each with its options."""
     found, given = [], options
     while entry is not None:
-        chosen = entry.options(**{name: given[name] for name in entry.defaults if name in given})
+        chosen = entry.choose(given)
         # A schedule has weights of its own, and takes no others.
         given = {**({} if str(graph).partition(":")[0] in KINDS else chosen.inside()), **options}
         found.append((entry, chosen))
@@ -283,38 +285,6 @@ def look(label: str) -> Look:
     return Look(SPARE[place % len(SPARE)], MARKERS[place // 8 % len(MARKERS)], "-.", 5)
 
 
-def taken(own: type) -> list[inspect.Parameter]:
-    """What a constructor takes; where it hands ``**others`` on to the class that it extends, also what that one takes
-    behind its first argument: where its file has entries, what these offer as options."""
-    found = [*arguments_of(own)]
-    for base in own.__mro__[1:-1]:
-        if not found or found[-1].kind is not inspect.Parameter.VAR_KEYWORD:
-            break
-        if "__init__" in vars(base):
-            _, _, *more = arguments_of(vars(base)["__init__"])
-            entries = entries_of(base.__module__)
-            offered = {"seed", "rotation"}.union(*(entry.defaults for entry in entries))
-            names = {parameter.name for parameter in found}
-            more = [
-                one for one in more if one.name not in names and (not entries or one.name in offered or Option.of(one))
-            ]
-            found = [*found[:-1], *more]
-    return found
-
-
-def kind_of(argument: inspect.Parameter) -> Any:
-    """As what an option is read: as its annotation says, else as its default is; any number or text, where that is
-    None."""
-    value, hint = argument.default, argument.annotation
-    parts = get_args(hint) or (hint,)
-    if {*parts} <= {int, float, str, bool, type(None)}:
-        return reduce(or_, parts)  # of an Optional, too
-    if value is None:
-        return int | float | str | None
-    alike = {type(entry) for entry in value} if isinstance(value, tuple) else set()
-    return tuple[alike.pop(), ...] if len(alike) == 1 else type(value)  # type: ignore[misc]
-
-
 def from_class(name: str, own: type) -> Method:
     """The entry of a user's class: its own ``METHOD``, or one made from what its constructor takes.
 
@@ -325,26 +295,11 @@ def from_class(name: str, own: type) -> Method:
     if isinstance(entry := getattr(own, "METHOD", None), Method):
         return entry
     try:
-        first, *rest = taken(own if isinstance(own, type) else None)
-    except (TypeError, ValueError):
+        arguments = arguments_with_inherited(own if isinstance(own, type) else None)
+        first = arguments[0]
+    except (TypeError, ValueError, IndexError):
         raise ConfigError(f"{name} is not a method class, whose first argument must be n or the graphs") from None
-    arguments, is_variant = [first], issubclass(own, ALDSGD) and first.name != "n"
-    from_run = ("seed", "rotation", "steps_per_epoch", "share") if is_variant else ("seed", "rotation")
-    for argument in rest:
-        if argument.default is argument.empty:
-            raise ConfigError(
-                f"{name}: its argument {argument.name} has no default; give it one, so that it is an option"
-            )
-        if isinstance(argument.default, list | dict | set):
-            raise ConfigError(
-                f"{name}: its argument {argument.name} has a {type(argument.default).__name__} as its "
-                "default, which cannot be an option; give a tuple"
-            )
-        if Option.of(argument) is None and argument.name not in from_run:
-            told = Annotated[kind_of(argument), Option(f"{argument.name} of {own.__name__}")]  # type: ignore[valid-type]
-            argument = argument.replace(annotation=told)
-        arguments.append(argument)
-    base: type[Options] = Weights if issubclass(own, Wrapper) and first.name != "n" else Options
-    if is_variant:  # --timing sets the argument share
-        base = Timed if any(argument.name == "share" for argument in rest) else OnCore
-    return Method.of(name, own.__name__, own, base, arguments=arguments)
+    if issubclass(own, ALDSGD) and first.name != "n":
+        return Method.of_variant(name, own.__name__, own)
+    base = Weights if issubclass(own, Wrapper) and first.name != "n" else Options
+    return Method.of(name, own.__name__, own, base, arguments=as_options(name, own, arguments, ("seed", "rotation")))

@@ -76,7 +76,7 @@ def test_random_leaders_follow_from_seed_and_step_and_send_no_loss():
 def test_who_judges_on_what_by_hand(judge):
     """All of a short run by hand: autograd on plain tensors, and leaders by a second mini-batch of the sender, by
     samples that all share, or by the next mini-batch of the receiver, also where that is of the next epoch."""
-    algorithm = ALDSGD(DPSGD(GRAPH), *C, judge=judge, shared=20)
+    algorithm = ALDSGD(DPSGD(GRAPH), *C, judge=judge, **({"shared": 20} if judge == "shared" else {}))
     trainer = Trainer(algorithm, net, DATA, Settings(epochs=2, lr=0.1, seed=3))
     x = trainer.workers.parameters.double().numpy().copy()
     first, second = (

@@ -43,7 +43,8 @@ def test_every_combination_is_the_slow_one(weights):
             for shift in (0.0, 0.4):
                 for candidates in ("closed", "neighbours"):
                     parts = dict(selection=selection, shift=shift)
-                    rule = ALDSGD(core, **C, **parts, sharpness=2.5, candidates=candidates)
+                    sharpness = {} if selection == "argmin" else {"sharpness": 2.5}
+                    rule = ALDSGD(core, **C, **parts, **sharpness, candidates=candidates)
                     slow = [
                         reference.followed_row(i, GRAPH.matchings, W, losses, **C, **parts, a=2.5,
                                                neighbours_only=candidates == "neighbours")

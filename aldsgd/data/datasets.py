@@ -26,7 +26,7 @@ from aldsgd.files.data_names import FILES, Asked, own_data
 from aldsgd.files.holdout import first_copies, held_out, turns
 from aldsgd.support.cache import cached_arrays
 from aldsgd.support.choices import OF_TABLES
-from aldsgd.support.errors import ConfigError, brief, whole
+from aldsgd.support.errors import ConfigError, brief, checked_switches, whole
 from aldsgd.support.paths import user_path
 from aldsgd.support.streams import FIXED_SEED, rng
 
@@ -237,6 +237,7 @@ def load(
     Raises:
         ConfigError: the name is unknown, or the data is missing, incomplete or damaged.
     """
+    checked_switches({"download": download, "day_first": day_first, "no_header": no_header, "file_order": file_order})
     asked = Asked(decimal, day_first, sheet, no_header)
     for option, value in dict(vars(asked), task=task, table=table, image_size=image_size, classes=classes).items():
         kinds = {"image_size": ["folder"], "classes": FILES}.get(option, ["table"])

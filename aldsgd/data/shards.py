@@ -108,7 +108,11 @@ def shards_of(data, n: int, settings, names: Sequence[str] = ()) -> list[np.ndar
     """The shards of an ``aldsgd.Data`` that an ``aldsgd.Settings`` says: a split by name or by a column, or the user's
     own. names: of the workers, if they have any."""
     if not isinstance(settings.split, str):
-        return checked_shards(settings.split, len(data.train_targets), n)
+        check_alpha("given", settings.dirichlet_alpha)
+        shards = checked_shards(settings.split, len(data.train_targets), n)
+        if (smallest := min(map(len, shards))) < settings.min_shard:
+            raise ConfigError(f"a given shard has {smallest} samples, below the minimum of {settings.min_shard}")
+        return shards
     if settings.split.startswith(BY_COLUMN):
         check_alpha(settings.split, settings.dirichlet_alpha)
         found = by_column(data, n, settings.split.removeprefix(BY_COLUMN), names)

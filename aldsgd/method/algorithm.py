@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
-from aldsgd.method.catalogue import remembers
 from aldsgd.method.cautions import warn_of_negative
+from aldsgd.method.construction import remembers
 from aldsgd.method.defaults import set_core, with_default_weights
 from aldsgd.method.step import ALONE, Exchange, Step
 from aldsgd.support.errors import ConfigError, brief

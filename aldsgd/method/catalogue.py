@@ -4,20 +4,20 @@ A method's file ends in one ``Method``; ``baselines.discovery`` finds it, and wi
 in tables and in figures.
 """
 
-import contextlib
 import warnings
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, fields, make_dataclass
-from functools import cached_property, wraps
+from functools import cached_property, partial, reduce
 from importlib import import_module
 from inspect import Parameter, signature
-from typing import Any, NamedTuple
+from operator import or_
+from typing import Annotated, Any, NamedTuple, get_args
 
 from aldsgd.graphs import Rotation, Topology, parse_set
-from aldsgd.method.overrides import preset_attributes
+from aldsgd.method.inheritance import build_subclass, real_arguments
 from aldsgd.method.ranges import Range, range_of
 from aldsgd.method.schedule import KINDS, Schedule
-from aldsgd.support.as_python import ours, scalar, takes_scalars
+from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError, brief, checked_choice
 
 
@@ -90,59 +90,6 @@ class Option:
         return next((told for told in notes if isinstance(told, cls)), range_of(argument) and cls(argument.name))
 
 
-def check_options(arguments: Iterable[Parameter], given: Mapping[str, Any]) -> None:
-    """Raise ConfigError for an option that makes no sense; an argument's own default does."""
-    for argument in arguments:
-        told, value = Option.of(argument), given.get(argument.name, argument.default)
-        if told is None or value is argument.default:
-            continue
-        choices = choices_of({"choices": told.choices})
-        if choices:
-            checked_choice(argument.name, value, choices)
-        if told.check:
-            told.check({argument.name: value})
-
-
-def remembers(constructor: Callable) -> Callable:
-    """Wrap the constructor of a method, so that it checks its options and keeps its arguments by name.
-
-    ``made_with`` gets the arguments of the outermost constructor, which identify a run. A user's class also keeps
-    those of all its constructors in ``own_arguments``, and those that reached ours in ``base_arguments``. Our
-    constructors take single numbers of any library.
-    """
-    is_ours = (constructor.__module__ or "").partition(".")[0] == "aldsgd"
-    taken, made = signature(constructor), takes_scalars(constructor) if is_ours else constructor
-
-    @wraps(constructor)
-    def called(self: Any, *values: Any, **named: Any) -> None:
-        is_outermost, arguments = "made_with" not in vars(self), {}
-        with contextlib.suppress(TypeError):  # which the constructor itself raises
-            given = taken.bind(self, *map(scalar, values), **{k: scalar(value) for k, value in named.items()})
-            check_options(taken.parameters.values(), given.arguments)
-            given.apply_defaults()
-            arguments = dict(list(given.arguments.items())[1:])
-        if is_outermost:
-            self.made_with = arguments
-        preset = {}
-        if not ours(type(self)):
-            kept = "base_arguments" if is_ours else "own_arguments"
-            if is_ours and kept not in vars(self):
-                names = (one.name for one in taken.parameters.values() if Option.of(one) or one.name == "seed")
-                preset = preset_attributes(self, {name: arguments[name] for name in names if name in arguments})
-            vars(self)[kept] = arguments | vars(self).get(kept, {})
-        made(self, *values, **named)
-        for name, value in preset.items():
-            if vars(self).get(name, value) != value:
-                raise ConfigError(
-                    f"{type(self).__name__}.{name} is overwritten by the argument {name} of its base class; pass "
-                    f"{name}=... to super().__init__, or choose another name"
-                )
-        if is_outermost:
-            self.finish_construction()
-
-    return called
-
-
 def arguments_of(make: Callable) -> tuple[Parameter, ...]:
     """What a class or a function takes; annotations that its file keeps as text are read, where that can be done."""
     try:
@@ -151,9 +98,70 @@ def arguments_of(make: Callable) -> tuple[Parameter, ...]:
         return tuple(signature(make).parameters.values())
 
 
+def entries_of(module: str) -> list["Method"]:
+    """The entries that stand in a module."""
+    return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
+
+
+def arguments_with_inherited(own: Any) -> list[Parameter]:
+    """Return what a constructor takes, followed by the options that it passes on in ``**others``."""
+    found = [*arguments_of(own)]
+    for base in own.__mro__[1:-1]:
+        if not found or found[-1].kind is not Parameter.VAR_KEYWORD:
+            break
+        if "__init__" in vars(base):
+            _, _, *more = arguments_of(vars(base)["__init__"])
+            if entries := ours(base) and entries_of(base.__module__):
+                offered = {"seed", "rotation"}.union(*(entry.defaults for entry in entries))
+                more = [one for one in more if one.name in offered or Option.of(one)]
+            found.pop()
+            names = {one.name for one in found}
+            found += [one for one in more if one.name not in names]
+    return found
+
+
+def _type_of(argument: Parameter) -> Any:
+    """Return the type of an option: its annotation, else that of its default, and any number or text for None."""
+    value, hint = argument.default, argument.annotation
+    parts = get_args(hint) or (hint,)
+    if {*parts} <= {int, float, str, bool, type(None)}:
+        return reduce(or_, parts)  # of an Optional, too
+    if value is None:
+        return int | float | str | None
+    alike = {type(entry) for entry in value} if isinstance(value, tuple) else set()
+    return tuple[alike.pop(), ...] if len(alike) == 1 else type(value)  # type: ignore[misc]
+
+
+def as_options(name: str, own: type, arguments: Sequence[Parameter], from_run: Collection[str]) -> list[Parameter]:
+    """Annotate the arguments of a user's class as options, except the first and those that come ``from_run``.
+
+    Raises ConfigError for an argument whose default cannot be that of an option.
+    """
+    annotated = [arguments[0]]
+    for argument in arguments[1:]:
+        if argument.default is argument.empty:
+            raise ConfigError(
+                f"{name}: its argument {argument.name} has no default; give it one, so that it is an option"
+            )
+        if isinstance(argument.default, list | dict | set):
+            raise ConfigError(
+                f"{name}: its argument {argument.name} has a {type(argument.default).__name__} as its "
+                "default, which cannot be an option; give a tuple"
+            )
+        if Option.of(argument) is None and argument.name not in from_run:
+            told = Annotated[_type_of(argument), Option(f"{argument.name} of {own.__name__}")]  # type: ignore[valid-type]
+            argument = argument.replace(annotation=told)
+        annotated.append(argument)
+    return annotated
+
+
 @dataclass(frozen=True)
 class Options:
     """Options of a method; derive from it, each field an ``option``."""
+
+    def given_names(self) -> Collection[str]:
+        """The options that the user gave to ``Method.choose``, or else those that differ from their defaults."""
+        return vars(self).get("_given", [f.name for f in fields(self) if getattr(self, f.name) != f.default])
 
     def used(self) -> dict[str, Any]:
         """The options that have an effect, by name."""
@@ -237,6 +245,27 @@ class OnCore(Options):
         return setting.core()
 
 
+TIMINGS = ("constant", "rate", "late")
+
+
+@dataclass(frozen=True)
+class Timed(OnCore):
+    """Options of AL-DSGD beside its arguments."""
+
+    timing: str = option(
+        "constant",
+        "when leaders act: constant (at full strength throughout), rate (in proportion to the learning rate) or "
+        "late (only in the second half of training)",
+        TIMINGS,
+    )
+
+    def further(self, setting: Setting) -> dict[str, Any]:
+        checked_choice("timing", self.timing, TIMINGS)
+        half = setting.epochs * setting.steps_per_epoch // 2
+        late = {"late": lambda t: float(t >= half)}.get(self.timing)
+        return {"share": setting.rate() if self.timing == "rate" else late}
+
+
 @dataclass(frozen=True)
 class Inside(Options):
     """Options of a method around any other, whose own join them."""
@@ -247,6 +276,8 @@ class Inside(Options):
         return setting.core()
 
 
+#: The field of a record that names what a class has set itself, where the options' values do not show that.
+CLASS_SETS = "class_sets"
 #: Arguments of a method that follow from its run -> where a setting has them.
 GIVEN = {
     "n": "workers", "seed": "seed", "rotation": "rotation", "allow_disconnected": "disconnected",
@@ -254,17 +285,40 @@ GIVEN = {
 }  # fmt: skip
 
 
-def built(make: Callable, chosen: Options, setting: Setting, arguments: Sequence[Parameter] = ()) -> Any:
-    """A method of a class whose arguments are options (``Method.of``)."""
-    first, *others = arguments or arguments_of(make)
-    known = {}
+def _inherited(make: Callable, arguments: Sequence[Parameter]) -> list[Parameter]:
+    """Return the arguments that a user's class takes only as ``**others``."""
+    is_users_class = isinstance(make, type) and not ours(make)
+    return [one for one in arguments[1:] if one.name not in signature(make).parameters] if is_users_class else []
+
+
+def _is_variant_on_core(make: Any) -> bool:
+    """Return whether this is a subclass of ``ALDSGD`` that does not build its base algorithm itself."""
+    return hasattr(make, "loss_leader") and not arguments_of(make)[0].name.startswith(("n", "g", "topolog"))
+
+
+def built(
+    make: Any, chosen: Options, setting: Setting, arguments: Sequence[Parameter] = (), always: Collection[str] = ()
+) -> Any:
+    """A method of a class whose arguments are options (``Method.of``). always: arguments that count as given."""
+    first, *others = arguments = arguments or arguments_of(make)
+    inherited = {one.name for one in _inherited(make, arguments)}
+    known, given = {}, set(always)
     for one in others:
         told = Option.of(one)
-        if told and hasattr(chosen, told.name or one.name):
-            known[one.name] = getattr(chosen, told.name or one.name)
+        if told and hasattr(chosen, name := told.name or one.name):
+            is_void = one.name not in inherited and told.when and not told.when(chosen)
+            known[one.name] = one.default if is_void else getattr(chosen, name)
+            given |= {one.name} if name in chosen.given_names() else set()
         elif not told and one.name in GIVEN:
             known[one.name] = getattr(setting, GIVEN[one.name])
-    found = make(chosen.first(first.name, setting), **known | chosen.further(setting))
+    defaults = {one.name: one.default for one in others if one.default is not one.empty}
+    for name, value in chosen.further(setting).items():
+        known[name] = defaults.get(name) if value is None else value
+        given |= set() if value is None else {name}
+    if inherited:
+        found = build_subclass(make, chosen.first(first.name, setting), known, inherited, given)
+    else:
+        found = make(chosen.first(first.name, setting), **known)
     if getattr(found, "n", None) is None:
         found.n = setting.workers
     return found
@@ -295,6 +349,8 @@ class Method:
     standard: bool = True
     #: The options that a fair comparison searches by default.
     ranges: Mapping[str, Range] = field(default_factory=dict)
+    #: The options that a user's class passes on in ``**others``, each with the name of its argument.
+    inherited: Mapping[str, str] = field(default_factory=dict)
 
     @classmethod
     def of(
@@ -306,16 +362,41 @@ class Method:
         defaults: other ones than the arguments have. without: arguments that are no options here. arguments: of
         ``make``, where they are not those that it shows. more: fields of the entry.
         """
+        if base is Options and _is_variant_on_core(make):
+            return cls.of_variant(name, label, make, defaults=defaults, without=without, **more)
         arguments = arguments or arguments_of(make)
-        found, ranges = [], {}
+        found, ranges, inherited = [], {}, {}
         for one in arguments:
             if (told := Option.of(one)) and one.name not in without:
                 made = option(defaults.get(one.name, one.default), told.help, told.choices, when=told.when)
                 found.append((told.name or one.name, one.annotation.__origin__, made))
+                inherited |= {told.name or one.name: one.name} if one in _inherited(make, arguments) else {}
                 ranges |= {told.name or one.name: searched} if (searched := range_of(one)) else {}
         options = make_dataclass("Options", found, bases=(base,), frozen=True)
         more = {"graph": arguments[0].name != "n", "asynchronous": getattr(make, "asynchronous", False)} | more
-        return cls(name, label, lambda o, setting: built(make, o, setting, arguments), options, ranges=ranges, **more)
+        build = partial(built, make, arguments=arguments, always=tuple(defaults))
+        return cls(name, label, build, options, ranges=ranges, inherited=inherited, **more)
+
+    @classmethod
+    def of_variant(cls, name: str, label: str, make: Any, **more: Any) -> "Method":
+        """The entry of a subclass of ``ALDSGD``, whose first argument gets the base algorithm that ``--core`` names."""
+        from_run = ("seed", "rotation", "steps_per_epoch", "share")
+        arguments = as_options(name, make, arguments_with_inherited(make), from_run)
+        base = Timed if any(one.name == "share" for one in arguments) else OnCore
+        return cls.of(name, label, make, base, arguments=arguments, **more)
+
+    def choose(self, values: Mapping[str, Any]) -> Options:
+        """Return its options, with these values where there are any. It takes none that a record marks as its own."""
+        names = [name for name in self.defaults if name in values and name not in values.get(CLASS_SETS, "").split()]
+        chosen = self.options(**{name: values[name] for name in names})
+        vars(chosen)["_given"] = names
+        return chosen
+
+    def real_options(self, method: Any) -> dict[str, Any]:
+        """Return the ``inherited`` options of a built method, with None for one that is a function."""
+        real = real_arguments(method)
+        values = {name: real[argument] for name, argument in self.inherited.items() if argument in real}
+        return {name: value if isinstance(value, int | float | str | tuple) else None for name, value in values.items()}
 
     @cached_property
     def defaults(self) -> dict[str, Any]:

@@ -37,7 +37,7 @@ from aldsgd.method.defaults import keep_seed
 from aldsgd.method.leaders import CHOICES, Choice, Leaders, OwnLeaders, takes_step
 from aldsgd.method.overrides import check_nothing_is_ignored, check_spelling, is_overridden, names_read_by
 from aldsgd.method.step import DRAWS, Exchange, Rule, Step
-from aldsgd.support.errors import ConfigError, checked_numbers
+from aldsgd.support.errors import ConfigError, brief, checked_numbers
 from aldsgd.support.streams import rng
 from aldsgd.tracking.certified import is_edited
 
@@ -65,6 +65,8 @@ class Variants(Wrapper):
     share: Callable[[int], float] | None = None
     #: The further fields of ``Following``, or nothing if the leader is selected as in the paper.
     parts: dict[str, Any] = {}
+    #: The arguments that are attributes too, which a subclass may change in its constructor.
+    stored_arguments = (*COEFFICIENTS, "order", "period", "steps_per_epoch", "candidates", "judge", "share")
     seed: int
     loss_leader: Choice
     degree_leader: Choice
@@ -80,6 +82,8 @@ class Variants(Wrapper):
         shared: int,
     ) -> None:
         check_spelling(type(self))
+        if share is not None and not callable(share):
+            raise ConfigError(f"share = {brief(share)} must be a function of the step")
         self.judge, self.share = judge, share
         keep_seed(
             self, seed, is_random=judge == "random" or self.has_own_leaders or "seed" in names_read_by(type(self))
@@ -93,7 +97,7 @@ class Variants(Wrapper):
         if judge == "shared":
             self.shared = shared
         if judge in _STATE_OF_JUDGE:  # on the instance, so that it also surrounds the update of a subclass
-            self.own = dict.fromkeys(_STATE_OF_JUDGE[judge], "number")
+            self.own = {**self.own, **dict.fromkeys(_STATE_OF_JUDGE[judge], "number")}
             self.update = self.remembering  # type: ignore[method-assign]
 
     def finish_construction(self) -> None:

@@ -45,6 +45,14 @@ def names_read_by(kind: type) -> frozenset[str]:
     )
 
 
+def named_in_constructors(kind: type) -> set[str]:
+    """Return the keywords and strings in the user's constructors of a class, among which are the arguments they set."""
+    constructors = (vars(base)["__init__"] for base in kind.__mro__[:-1] if not ours(base) and "__init__" in vars(base))
+    constants = (constant for each in constructors for constant in unwrap(each).__code__.co_consts)
+    parts = (part for constant in constants for part in (constant if isinstance(constant, tuple) else [constant]))
+    return {part for part in parts if isinstance(part, str)}
+
+
 def unread_coefficients(kind: type) -> list[str]:
     """Return the arguments among c1, c2, p1 and p2 that the ``coefficients_at`` of a variant does not use."""
     read = names_read_by(kind)
@@ -75,6 +83,9 @@ def check_nothing_is_ignored(method: Any) -> None:
         is_unread = hasattr(method, name) and name not in names_read_by(kind)
         if is_unread and getattr(method, name) != method.base_arguments[name]:
             raise ConfigError(f"{kind.__name__}.{name} is never read; pass {name}=... to super().__init__ instead")
+    has_own_scores = "scores" in _users_attributes(kind) and not {"judge", "scores", method.judge} & names_read_by(kind)
+    if has_own_scores and method.judge not in ("batch", method.scores):
+        raise ConfigError(f"{kind.__name__} has its own scores, so it takes no judge={method.judge!r}")
     for name in unread_coefficients(kind):
         if method.base_arguments[name] != signature(_builtin_base(kind)).parameters[name].default:
             raise ConfigError(f"{kind.__name__}.coefficients_at does not read {name}, which would have no effect")

@@ -69,6 +69,8 @@ class Clock:
         checked_numbers(dict(slowdown=self.slowdown))
         if not self.slowdown >= 1:
             raise ConfigError(f"slowdown = {self.slowdown:g} must be 1 or more")
+        if self.slowdown not in (1, Clock.slowdown) and not self.stragglers:
+            raise ConfigError("slowdown has no effect without stragglers; leave it out")
         checked_numbers(dict(message_loss=self.message_loss), most=1)
         if self.message_loss == 1:
             raise ConfigError("message_loss = 1 loses every message; give a value below 1")

@@ -98,6 +98,8 @@ class DecentralizedOptimizer(OptimizerProxy):
     ):
         model = unwrapped(model)
         check_wrapped(optimizer, model)
+        if wait is not None and not elastic:
+            raise ConfigError("wait has no effect without elastic=True; leave it out")
         if elastic:
             self.members = Members(algorithm, TIMEOUT if timeout is None else timeout, wait)
         self.optimizer, self.model, self.synchronise, self.timeout = optimizer, model, synchronise, timeout

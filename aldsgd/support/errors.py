@@ -76,6 +76,13 @@ def checked_numbers(numbers: dict[str, float], most: float = math.inf) -> None:
             raise ConfigError(f"{name} = {brief(value)} must be a finite number, {wanted}")
 
 
+def checked_switches(switches: dict[str, object]) -> None:
+    """Raise ConfigError for a named switch that is neither on nor off. A function or a word would count as on."""
+    for name, value in switches.items():
+        if not (value is None or isinstance(scalar(value), int) and value in (0, 1)):
+            raise ConfigError(f"{name} = {brief(value)} must be True or False")
+
+
 def checked_counts(counts: dict[str, int]) -> None:
     """Raise ConfigError for a named count that is not a whole number, 1 or more."""
     for name, value in counts.items():

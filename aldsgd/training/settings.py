@@ -16,7 +16,7 @@ from aldsgd.network.defences import Defence
 from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
 from aldsgd.support.choices import POLICIES, PRECISIONS, STARTS
-from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, whole
+from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, checked_switches, whole
 from aldsgd.training.given import RecordsGiven, derived_default
 from aldsgd.training.options import OPTIMIZER_DEFAULTS, TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
@@ -90,6 +90,13 @@ class Settings(TrainingOptions, RecordsGiven):
                 object.__setattr__(self, entry.name, python(getattr(self, entry.name)))
         object.__setattr__(self, "device", str(self.device))
         object.__setattr__(self, "precision", str(self.precision).removeprefix("torch."))
+        if callable(self.augment):
+            raise ConfigError(
+                "augment = True crops and flips, and takes no function; apply yours in the model's forward"
+            )
+        checked_switches(
+            {each.name: getattr(self, each.name) for each in fields(self) if isinstance(each.default, bool)}
+        )
         for name in ("epochs", "batch", "eval_every", "bn_images", "min_shard"):
             value = getattr(self, name)
             least = 2 if name == "bn_images" else 1  # of a single one there is no variance

@@ -21,7 +21,7 @@ from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, whole
+from aldsgd.support.errors import ConfigError, checked_switches, whole
 from aldsgd.tracking import module_state
 from aldsgd.training.engine_choice import choose_engine, describe_engine
 from aldsgd.training.repeatable import ModuleVariables
@@ -140,6 +140,7 @@ def train(
         raise ConfigError(f"unknown setting {sorted(unknown)[0]!r}; there are: {known}")
     if not isinstance(data, Data):
         raise ConfigError(f"data is a {type(data).__name__}; make it by load, Data.from_arrays or Data.from_dataset")
+    checked_switches({"progress": progress})
     check_task(data, loss)
     chosen = Settings(**settings)
     with TURN, module_state.preserved(algorithm):

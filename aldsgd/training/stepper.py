@@ -25,8 +25,10 @@ from aldsgd.support.tf32 import full_float32
 from aldsgd.training.cuda_graphs import EventClock, StepGraphs
 from aldsgd.training.engine_choice import settle_engine
 from aldsgd.training.gradients import Passes
+from aldsgd.training.own_code import runs_only_builtin_code
 from aldsgd.training.repeatable import warn_of_draws
 from aldsgd.training.resuming.checkpoint import layout
+from aldsgd.training.row_check import check_rows_are_independent
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
 from aldsgd.workers.engines import situation_of
@@ -205,6 +207,8 @@ class Stepper(Steps):
 
             self.distrust = distrusted(network, algorithm, self.state, settings)
         self.seen = self.distrust or network
+        if network.size > 1 and not runs_only_builtin_code(algorithm):
+            check_rows_are_independent(algorithm)
         self.may_capture = capture is not False
         self.renew_graphs()
         self.timer = EventClock() if device.type == "cuda" else None

@@ -13,8 +13,7 @@ criterion that was fixed before its runs, ``experiments.proposal`` says what bec
 from dataclasses import dataclass
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.al_dsgd_variants import TIMINGS, Timed
-from aldsgd.method.catalogue import Method, option
+from aldsgd.method.catalogue import TIMINGS, Method, Timed, option
 
 
 @dataclass(frozen=True)

@@ -31,6 +31,7 @@ from baselines.discovery import label_of
 from experiments.report.runs import REFERENCE
 from experiments.running.configuration import DEFAULTS
 from experiments.running.versions.present import is_of_code_on_disk
+from experiments.running.versions.replaced_defaults import replaced_defaults
 from experiments.study.fields import Record, agree, own_fields
 from experiments.study.results import ListedTrial, Row
 
@@ -84,7 +85,7 @@ class Query:
         runs, fields = store.runs(), self.wanted
         label, *others = re.split(BETWEEN_FIELDS, fields, maxsplit=1)
         if label and not re.match(r"\s*\w+\s*=", label):
-            runs, fields = [run for run in runs if label_of(run) == label.strip()], "".join(others)
+            runs, fields = [run for run in runs if _label(run) == label.strip()], "".join(others)
         # "none" also stands for an empty list, as in edits=none.
         wanted = [
             (name, [] if value is None and STORED_DEFAULTS.get(name) == [] else value)
@@ -133,12 +134,18 @@ def parse_fields(text: str) -> dict[str, Any]:
     return fields
 
 
+def _label(run: Run) -> str:
+    """Return the label of a run's method, which says if the run lacks defaults of the user's class."""
+    names = replaced_defaults(run)
+    return f"{label_of(run)} without its {' and '.join(names)}" if names else label_of(run)
+
+
 def rows_of(runs: Iterable[Run]) -> list[Row]:
     """Return a row for each configuration, labelled with its method."""
     rows = []
     for group in by_configuration(runs):
         by_seeds = by_seed((run.config.get("seed", 0), run) for run in group)
-        label = with_edits(label_of(group[0]), group[0].config)
+        label = with_edits(_label(group[0]), group[0].config)
         rows.append(Row(ListedTrial(label, "", group[0].config), list(by_seeds), by_seeds))
     return rows
 

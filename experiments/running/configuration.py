@@ -138,7 +138,7 @@ class RunConfig(TrainingOptions, Recordable):
         """Return one of ``COMMON_OPTIONS``: that of the method or of one that it wraps, or else its default."""
         if name not in COMMON_OPTIONS:
             raise AttributeError(f"a run has no {name!r}")
-        inside = (getattr(chosen, name) for _, chosen in self.parts if hasattr(chosen, name))
+        inside = (getattr(chosen, name) for _, chosen in self.real_parts if hasattr(chosen, name))
         defaults = (entry.defaults[name] for entry in registry.METHODS.of_paper.values() if name in entry.defaults)
         return next(chain(inside, defaults))
 

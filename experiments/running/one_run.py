@@ -203,6 +203,8 @@ def without_trace(config: RunConfig, execution: Execution) -> contextlib.Abstrac
 def describe_training(trainer: Trainer, execution: Execution, faults: dict | None) -> dict:
     """Return what the record of a run holds in addition to its rows."""
     workers, identity = trainer.workers, trainer.identity()
+    of_base = getattr(trainer.algorithm, "base_arguments", {})  # also of a class that offers none of them as options
+    arguments = {name: value for name, value in of_base.items() if isinstance(value, int | float | str)}
     return {
         "engine": workers.engine,
         "engine_reason": workers.engine_reason,
@@ -212,6 +214,7 @@ def describe_training(trainer: Trainer, execution: Execution, faults: dict | Non
         "more_is_better": dict(trainer.task.metrics),
         "steps_per_epoch": trainer.steps,
         "mixing": trainer.algorithm.description(),
+        **({"base_arguments": arguments} if arguments else {}),
         "content": {name: identity[name] for name in ("data", "exchanges")},
         **({"whole_data": trainer.data.origin.fingerprint} if trainer.data.origin else {}),
         "diverged": trainer.diverged,

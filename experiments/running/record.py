@@ -8,7 +8,7 @@ which describe the keys of stored runs. Never add a name to these tables, or rem
 import hashlib
 import os
 from collections.abc import Mapping
-from dataclasses import Field, fields
+from dataclasses import Field, fields, replace
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any
@@ -23,6 +23,7 @@ from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import PATH_PREFIXES, user_path
 from baselines.discovery import METHODS
+from experiments.running.inherited_options import further_record, inherited_values
 
 #: The fields that every record holds.
 FIXED_FIELDS = frozenset(
@@ -170,8 +171,8 @@ class Recordable:
         values = {name: default if name in unused else getattr(self, name) for name, default in defaults.items()}
         record = {name: value for name, value in values.items() if name in FIXED_FIELDS or value != defaults[name]}
         record |= dict.fromkeys(COMMON_OPTIONS)
-        for entry, chosen in self.parts:
-            record |= recorded_options(entry, chosen)
+        for options in self.options_by_part():
+            record |= options
         if not self.uses_graph:
             record["graph"] = None
         if record.pop("edits", None) and (edits := self._relevant_edits()):
@@ -182,6 +183,19 @@ class Recordable:
         if self.is_held:  # it cannot change any more, and planning thousands of runs asks for it again and again
             vars(self)["held_record"] = dict(record)
         return record
+
+    def options_by_part(self) -> list[dict[str, Any]]:
+        """Return the recorded options of the method and of each one that it wraps, with the values that they have."""
+        recorded = [recorded_options(entry, chosen) for entry, chosen in self.real_parts]
+        if self.parts[0][0].inherited:
+            recorded[0] |= further_record(self)
+        return recorded
+
+    @property
+    def real_parts(self) -> list[tuple[Method, Options]]:
+        """``parts``, with the values that a user's class gives to the options that it inherits."""
+        (entry, chosen), *wrapped = self.parts
+        return [(entry, replace(chosen, **inherited_values(self)) if entry.inherited else chosen), *wrapped]
 
     def contents(self) -> dict[str, str]:
         """Return the hashes of the files and of the user's code that the configuration names."""

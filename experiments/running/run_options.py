@@ -3,7 +3,7 @@
 import argparse
 import sys
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any, get_type_hints
@@ -40,29 +40,71 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     group.add_argument(
         "--worker-lr", nargs="+", metavar="LR", help="one learning rate for each worker, in place of --lr"
     )
-    given = sys.argv[1:] if argv is None else argv
-    own = [word.partition("=")[2] or after for word, after in zip(given, [*given, ""][1:], strict=True)
-           if word.partition("=")[0] in ("--method", "--help", "-h")]  # fmt: skip
-    entries = [*(registry.method(name) for name in own if ":" in name), *registry.METHODS.values()]
-    methods = p.add_argument_group("options of the methods")
-    named: dict[str, list[tuple[Method, Field, Any]]] = {}
-    for entry in entries:
-        hints = get_type_hints(entry.options)
-        for f in fields(entry.options):
-            if "help" in f.metadata:
-                named.setdefault(f.name, []).append((entry, f, hints[f.name]))
-    for found in named.values():
-        entry, _, hint = found[0]
-        try:
-            add_option(methods, shared([f for _, f, kind in found if kind == hint]), hint)
-        except argparse.ArgumentError as error:
-            raise ConfigError(f"{entry.name} has an option whose name is already taken ({error}); rename it") from None
+    own = [registry.method(name) for name in _named_methods(argv, ("--method", "--help", "-h")) if ":" in name]
+    _add_options_of(p, [*own, *registry.METHODS.values()])
     known = p._option_string_actions
     for name, alias in ALIASES.items():
         if alias not in known:  # a custom method may use the name
             known[alias] = known[name]
             known[name].option_strings = [name, alias]
     return p
+
+
+def _named_methods(argv: Sequence[str] | None, flags: Collection[str]) -> list[str]:
+    """Return the words that follow these flags, before any parser knows the other options."""
+    words = sys.argv[1:] if argv is None else argv
+    pairs = zip(words, [*words, ""][1:], strict=True)
+    return [word.partition("=")[2] or after for word, after in pairs if word.partition("=")[0] in flags]
+
+
+def _add_options_of(p: argparse.ArgumentParser, entries: Iterable[Method], skip: Collection[str] = ()) -> None:
+    group = p.add_argument_group("options of the methods")
+    named: dict[str, list[tuple[Method, Field, Any]]] = {}
+    for entry in entries:
+        hints = get_type_hints(entry.options)
+        for f in fields(entry.options):
+            if "help" in f.metadata and f.name not in skip:
+                named.setdefault(f.name, []).append((entry, f, hints[f.name]))
+    for found in named.values():
+        entry, _, hint = found[0]
+        try:
+            add_option(group, shared([f for _, f, kind in found if kind == hint]), hint)
+        except argparse.ArgumentError as error:
+            raise ConfigError(f"{entry.name} has an option whose name is already taken ({error}); rename it") from None
+
+
+def add_method_options(p: argparse.ArgumentParser, argv: Sequence[str] | None = None) -> None:
+    """Give another command the options of the method that its ``--method`` names, spelled as in ``experiments.run``.
+
+    An option whose flag the command already has is left to the command. Raises ConfigError if such a flag is
+    given, and a user's class means something else by it.
+    """
+    entries = [registry.method(name) for name in _named_methods(argv, ("--method",))[-1:] if name]
+    if any({"core", "inner"} & entry.defaults.keys() for entry in entries):
+        entries += [entry for entry in registry.METHODS.values() if entry.core or entry.inner]
+    names = {name for entry in entries for name in entry.defaults}
+    taken = {name for name in names if f"--{name.replace('_', '-')}" in p._option_string_actions}
+    for name in taken - registry.options_of(registry.METHODS.of_paper):
+        if _named_methods(argv, [flag := f"--{name.replace('_', '-')}"]) and ":" in entries[0].name:
+            raise ConfigError(f"{flag} is an option of this command and of {entries[0].name}; rename the method's")
+    _add_options_of(p, entries, skip=taken)
+    p.set_defaults(options_of_methods=names - taken)
+
+
+def read_method_options(options: argparse.Namespace, method: str) -> dict[str, Any]:
+    """Remove the options of ``add_method_options`` from the parsed ones, and return those that were given.
+
+    Raises ConfigError for one that neither the method nor one inside it has.
+    """
+    typed = {name: vars(options).pop(name, None) for name in vars(options).pop("options_of_methods")}
+    given: dict[str, Any] = {}
+    depth = 0
+    while typed and depth < len(parts := registry.nested_methods(registry.method(method), given, None)):
+        given |= read_fields(argparse.Namespace(**typed), parts[depth][0].options)
+        depth += 1
+    if unknown := sorted(name for name, value in typed.items() if value is not None and name not in given):
+        raise ConfigError(f"--{unknown[0].replace('_', '-')} is not an option of method {method}")
+    return given
 
 
 def named_data(options: argparse.Namespace) -> str | None:
@@ -119,7 +161,7 @@ def _without_effect(config: RunConfig, options: argparse.Namespace, given: dict)
     """Yield each option that was given and changes nothing in the run, with the reason."""
     used: dict[str, Any] = {}
     is_default: dict[str, bool] = {}
-    for entry, chosen in config.parts:
+    for entry, chosen in config.real_parts:
         used |= chosen.used()
         is_default |= {name: getattr(chosen, name) == default for name, default in entry.defaults.items()}
     for name in sorted(option_names(config.method)):

@@ -118,11 +118,11 @@ def test_the_defects_of_the_released_code_have_an_effect_where_they_should():
     assert np.abs(tested[0] - tested[1]).max() > 1e-3
 
 
-@pytest.mark.parametrize("groups", [1, 2])
-def test_without_any_pull_workers_are_independent(groups):
+@pytest.mark.parametrize("local", [{}, dict(groups=2, tau_local=2, c1=0.0, p1=0.0)])
+def test_without_any_pull_workers_are_independent(local):
     problem = Problem(N, P)
     alone, _ = walk(Single(N), problem, STEPS, LR, momentum=0.9)
-    found, _ = walk(LSGD(N, groups, 4, 2, 0.0, 0.0, 0.0, 0.0), problem, STEPS, LR, momentum=0.9)
+    found, _ = walk(LSGD(N, tau=4, c2=0.0, p2=0.0, **local), problem, STEPS, LR, momentum=0.9)
     np.testing.assert_array_equal(found, alone)
 
 

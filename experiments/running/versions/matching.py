@@ -22,7 +22,7 @@ from aldsgd.tracking import opened_files
 from experiments.running.configuration import RunConfig
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
-from experiments.running.record import named_code, recorded_options
+from experiments.running.record import named_code
 from experiments.running.versions.edits import methods_in, parts_decided_by
 from experiments.running.versions.users_code import DATA_FIELDS, Code, code_of, code_of_edits, file_options, use_of
 
@@ -49,7 +49,7 @@ class Probe(NamedTuple):
         config = self.config
         fields = {name: file_name_only(str(getattr(config, name))) for name in _FIELDS[self.part]}
         if "options" in fields:
-            fields["options"] = repr([sorted(recorded_options(*part).items()) for part in config.parts])
+            fields["options"] = repr([sorted(options.items()) for options in config.options_by_part()])
         return f"({self.part} {digest(repr(fields))[:8]})"
 
     def run(self, execution: Execution) -> list[Any] | None:
