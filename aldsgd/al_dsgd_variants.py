@@ -1,6 +1,5 @@
 """AL-DSGD on the command line, and the names and looks of its variants in comparisons."""
 
-
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.method.catalogue import Look, Method, Timed, Variant
 

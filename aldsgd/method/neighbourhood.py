@@ -17,7 +17,8 @@ class Neighbours:
     """The table from which ``loss_leader`` and ``degree_leader`` of ``ALDSGD`` choose.
 
     Each tensor has shape (n, k), with one row per worker. Column 0 is the worker itself, and its neighbours at this
-    step follow. Shorter rows are padded.
+    step follow. Shorter rows are padded. For a variant, the tensors are on the CPU, and torch's random numbers follow
+    from the run's seed and the step. Its weights must depend only on the worker's own row.
 
     Attributes:
         is_candidate: False for padding, for a loss that is not finite, and in column 0 if candidates="neighbours".

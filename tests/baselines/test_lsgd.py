@@ -90,8 +90,10 @@ def test_lsgd_equals_its_transcription(case, pulls):
     case, problem = dict(CASES[case]), Problem(N, P)
     slow = transcribed(problem, STEPS, **case, c1=pulls[0], c2=pulls[1], p1=pulls[2], p2=pulls[3])
     kind = ReleasedLSGD if case.pop("released", False) else LSGD
-    periods = dict(tau=case.pop("g"), tau_local=case.pop("tau"))
-    fast, _ = walk(kind(N, c1=pulls[0], c2=pulls[1], p1=pulls[2], p2=pulls[3], **periods, **case), problem, STEPS, LR)
+    tau, local = case.pop("g"), dict(groups=case.pop("groups"), tau_local=case.pop("tau"), c1=pulls[0], p1=pulls[2])
+    if local["groups"] > 1 and tau > local["tau_local"]:  # otherwise these have no effect, and are rejected
+        case |= local
+    fast, _ = walk(kind(N, tau=tau, c2=pulls[1], p2=pulls[3], **case), problem, STEPS, LR)
     np.testing.assert_allclose(fast, slow, rtol=0, atol=1e-12)
 
 

@@ -64,6 +64,8 @@ SECTIONS = {
 }
 #: Class -> its public methods and properties. Those of other classes are internal.
 MEMBERS = {
+    "ALDSGD": "loss_leader degree_leader coefficients_at",
+    "Neighbours": "one_hot",
     "Algorithm": "step begin update",
     "Comparison": "chosen frame trials plot to_latex save",
     "Data": "from_arrays from_dataset shape to subset held_out",
@@ -180,6 +182,7 @@ def render() -> str:
         parts += [f"## {heading}\n", *map(describe, qualified_names)]
         listed.update(qualified_names)
     parts.append(f"## Variants of AL-DSGD\n\n```text\n{inspect.getdoc(leader_variants)}\n```\n")
+    parts.append(describe("aldsgd.method.neighbourhood.Neighbours"))
     parts.append("## Other methods\n\n[The table of methods](#methods) links to the equation and source of each.\n")
     methods = sorted((name for name, home in aldsgd._homes().items() if ".baselines." in home), key=str.lower)
     parts += [describe(f"aldsgd.{name}", whole=False) for name in methods if f"aldsgd.{name}" not in listed]

@@ -12,6 +12,7 @@ from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.network.one_process import LocalNetwork
 from tests.helpers import reference
 from tests.helpers.stepping import take
+from tests.test_readme import listing
 
 GRAPH = paper_graph(53.8)
 LOSSES = np.random.default_rng(0).random(8)
@@ -62,6 +63,15 @@ def test_both_leaders_can_be_a_softmax(candidates):
     for order, expected in (("released", 0.6 * U + 0.2 * S_N + 0.2 * S_tau), ("printed", U @ B)):
         method = Both(DPSGD(GRAPH), candidates=candidates, order=order)
         np.testing.assert_allclose(matrix_of(method), expected, rtol=0, atol=1e-12)
+
+
+def test_the_variant_of_the_guide_has_ten_lines_and_follows_its_equations():
+    scope = {}
+    exec(source := listing("soft"), scope)
+    method = scope["Soft"](DPSGD(GRAPH), temperature=0.3, half_life=2)
+    expected = with_leader(softmax, c1=0.3, c2=0.1, p1=0.05, p2=0.05)
+    np.testing.assert_allclose(matrix_of(method, t=4), matrix_of(expected), rtol=0, atol=1e-12)
+    assert sum(map(bool, source.splitlines())) == 10
 
 
 def test_a_worker_without_a_candidate_leads_itself():

@@ -110,13 +110,13 @@ def repeated(root: Path) -> list[Results]:
 
 
 def entries(root: Path) -> dict[str, Results]:
-    """Name -> the runs that judge a method which somebody entered (docs/custom_methods.md)."""
+    """Name -> the runs that judge a method which somebody entered (see the referee's docstring)."""
     folders = sorted((root / "entries").glob("*/"))
     for folder in folders:
         if "cpu" not in lists(folder, "referee"):
             raise ConfigError(
                 f"{folder} has no experiments/referee.cpu.csv and .jsonl: an entry is a whole search of preset cpu, "
-                "packed (docs/custom_methods.md)"
+                "packed (see the referee's --help)"
             )
     return {folder.name: Experiment(folder, "referee.cpu") for folder in folders}
 

@@ -10,6 +10,11 @@ condition for which it was made. --search 2 (or 3) repeats everything on other s
 repeats the test on CIFAR-10, and --method tests your own method in the same way. No outcome was
 predicted, except that AL-DSGD would be no better than its baseline, as in CLAIMS.md.
 
+To enter the published table, pack your runs, copy ``referee.cpu.*`` into
+``results/entries/NAME/experiments/`` and your method into ``results/entries/NAME/``, and run
+``make tables``. A paper's claim goes into ``experiments/shared/claimed.toml``.
+``experiments.tools.pack --add their_results`` adds a colleague's runs.
+
 Setting: 8 workers train a narrow MLP from one initial model, on the paper's 53.8 % graph with
 Metropolis weights. They use Fashion-MNIST (4,096 training images drawn per seed, 2,000 test
 images), 8 epochs and a cosine schedule to zero. Methods with local steps communicate every 16
