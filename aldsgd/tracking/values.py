@@ -169,7 +169,7 @@ class LoadedValues:
         """Return the modules that a new command must import again, because one of their variables has changed."""
         is_new_command, self.command = self.command != command_number(), command_number()
         is_stale = is_new_command and variables_read(self.bytecode) != self.first_variables
-        return list(source.loaded_modules(self.trees)) if is_stale else []
+        return [name for name in source.loaded_modules(self.trees) if name != "__main__"] if is_stale else []
 
     def hash(self) -> str:
         """Return a hash of the variables and of the changed constants, or "" if there are none."""
