@@ -29,6 +29,7 @@ import shutil
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -62,6 +63,7 @@ from experiments.cli.checker_table import assumed
 from experiments.running.command import Session, command
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Parser
+from experiments.running.short_help import USAGE, Help, main_help
 
 #: Options that take a number, as (flags, field of Setting, help).
 COEFFICIENTS = (
@@ -79,9 +81,23 @@ CONSTANTS = (
 )
 
 
+#: The options that ``--help`` explains. A text here replaces the option's longer one.
+_MAIN_OPTIONS = {
+    "--method": "",
+    "--matrix": "a file with a mixing matrix W, or with a sequence of them",
+    "--probe": "read the matrices off your own communication code",
+    "--graph": "a graph file, or a name such as ring or paper:100:A",
+    "--workers": "",
+    "--lr": "",
+    "--model": "estimate the bound's constants from this network",
+    "--report": "write a page and a LaTeX table for reviewers",
+}
+
+
 def build_parser() -> Parser:
     # Options that are not given stay out of the result, so that Setting supplies every default.
-    parser = Parser(description=__doc__, argument_default=argparse.SUPPRESS)
+    parser = Parser(description=__doc__, usage=USAGE, argument_default=argparse.SUPPRESS, add_help=False)
+    parser.add_argument("-h", "--help", action=Help, short=partial(main_help, briefs=_MAIN_OPTIONS))
     add = parser.add_argument_group("your own schedule").add_argument
     add(
         "--matrix",

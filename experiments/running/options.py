@@ -22,7 +22,7 @@ from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.graph_limits import is_number
 from aldsgd.support.paths import expand_arguments, expand_value
 from experiments.running.option_hints import suggestions
-from experiments.running.short_help import Help
+from experiments.running.short_help import USAGE, Help
 
 TIMEOUT = 300.0
 MAX_SEEDS = 1000
@@ -252,7 +252,7 @@ def parser(
     preset: the default one of ``presets``, None for a script without. folder: where runs are kept by default
     (``execution``). extend: whether the script applies ``--extend``. Other arguments are those of ``Help``.
     """
-    p = Parser(description=doc.strip(), usage="%(prog)s [OPTION ...]", add_help=False)
+    p = Parser(description=doc.strip(), usage=USAGE, add_help=False)
     p.add_argument("-h", "--help", action=Help, **help_settings)
     runs = p.add_argument_group("runs, data and results")
     if preset:

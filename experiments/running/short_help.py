@@ -6,6 +6,7 @@ from copy import copy
 from textwrap import fill
 from typing import Any
 
+USAGE = "%(prog)s [OPTION ...]"
 #: The options that the short help explains, if a script has them. A text here replaces the option's longer one.
 MAIN_OPTIONS = {
     "--show": "",
@@ -63,10 +64,11 @@ class Help(argparse.Action):
         option_strings: Sequence[str],
         dest: str,
         short: Callable[[Any, str | None], str] = main_help,
+        default: Any = None,
         metavar: str = "all",
         help: str = "show the main options, or all of them",
     ):
-        super().__init__(option_strings, argparse.SUPPRESS, nargs="?", metavar=metavar, help=help)
+        super().__init__(option_strings, argparse.SUPPRESS, nargs="?", default=default, metavar=metavar, help=help)
         self.short = short
 
     def __call__(self, parser: Any, namespace: Any, values: Any, option_string: str | None = None) -> None:

@@ -307,7 +307,7 @@ def test_a_graph_file_is_described_with_its_own_numbers(tmp_path, prefix, first,
 
 
 def test_the_help_and_the_error_list_the_same_graphs(capsys):
-    for arguments in (["--help"], ["--graph", "rign"], ["--graph", "ring:4"]):
+    for arguments in (["--help", "all"], ["--graph", "rign"], ["--graph", "ring:4"]):
         with pytest.raises(SystemExit):
             command(partial(main, arguments=arguments))
         output = " ".join("".join(capsys.readouterr()).split())
