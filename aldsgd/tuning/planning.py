@@ -1,6 +1,5 @@
 """Turn the methods and options that a user names into a search, and reject a comparison that makes no sense."""
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import Any
@@ -10,13 +9,15 @@ from aldsgd.method.catalogue import Method, Options
 from aldsgd.method.ranges import Range
 from aldsgd.support.errors import ConfigError, brief, plain, whole
 from aldsgd.training.options import TrainingOptions
+from aldsgd.tuning.declared_ranges import declared_ranges, is_built_in
 from aldsgd.tuning.search import Contender, Search
 from aldsgd.tuning.spaces import Axis, draw_points
 
 #: The training settings that may be tuned, or differ between the methods. All others define the problem.
 TUNABLE = ("lr", "weight_decay", "momentum", "nesterov", "batch", "warmup")
-#: The default grid has the default learning rate times these factors. The default range has the same ends.
+#: The default grid has the default learning rate times these factors. A range, whose ends are never drawn, goes higher.
 LR_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2)
+LR_RANGE_FACTORS = (1 / 16, 4)
 DEFAULT_TRIALS, MAX_TRIALS = 16, 1000
 TUNING_SEEDS = (100, 101, 102)
 FINAL_SEEDS = (0, 1, 2, 3, 4)
@@ -52,27 +53,23 @@ def option_names(entry: Method, given: Given) -> set[str]:
     return {*TUNABLE, *(name for part, _ in _parts(entry, given) for name in part.defaults)}
 
 
-def _declared_ranges(entry: Method, given: Given) -> dict[str, Range]:
-    return {name: axis for part, _ in reversed(_parts(entry, given)) for name, axis in part.ranges.items()}
+def _open_ranges(entry: Method, given: Given) -> dict[str, Range]:
+    """Return the ranges of a method and of those that it wraps, for the options that the user has not given."""
+    ranges = [item for part, _ in reversed(_parts(entry, given)) for item in declared_ranges(part).items()]
+    return {name: axis for name, axis in ranges if name not in given}
 
 
-def _is_searched_widely(methods: Sequence[tuple[Method, Given]]) -> bool:
-    """Return whether the user asks to search more than a list of learning rates, for any method."""
-    built_in = [*discovery.METHODS["aldsgd"].ranges.items(), *discovery.METHODS["matcha"].ranges.items()]
-    for entry, given in methods:
-        if any(isinstance(value, Range if name == "lr" else list | Range) for name, value in given.items()):
-            return True
-        if any(item not in built_in and item[0] not in given for item in _declared_ranges(entry, given).items()):
-            return True
-    return False
+def _asks_for_more(entry: Method, given: Given) -> bool:
+    """Return whether the user's options or class ask to search more than a list of learning rates."""
+    has_axis = any(isinstance(value, Range if name == "lr" else list | Range) for name, value in given.items())
+    return has_axis or any(name not in given and not is_built_in(name, axis) for name, axis in entry.ranges.items())
 
 
 def _split(entry: Method, given: Given, lr: float, *, widely: bool) -> tuple[dict[str, Any], dict[str, Axis]]:
     """Return the fixed options of a method, and its search space."""
-    rates = [lr * factor for factor in LR_FACTORS]
-    default: dict[str, Axis] = {"lr": rates}
+    default: dict[str, Axis] = {"lr": [lr * factor for factor in LR_FACTORS]}
     if widely:
-        default = {"lr": Range(rates[0], rates[-1], log=True), **_declared_ranges(entry, given)}
+        default = {"lr": Range(*(lr * factor for factor in LR_RANGE_FACTORS), log=True), **_open_ranges(entry, given)}
     fixed, space = dict[str, Any](), dict[str, Axis]()
     # The options that variants share with AL-DSGD come first, so that both try the same values of them.
     shared = discovery.METHODS["aldsgd"].ranges
@@ -183,11 +180,11 @@ def plan_search(
         if unknown := given.keys() - (known := option_names(entry, given)):
             raise ConfigError(f"{entry.label} has no option {plain(min(unknown))}; it has: {', '.join(sorted(known))}")
     labels = list(_labels(methods))
-    if len(labels) < 2 or max(Counter(labels).values()) > 1:
+    if len(labels) < 2 or len({*labels}) < len(labels):
         raise ConfigError("a comparison needs two or more methods that differ in their names or options")
     if trials is not None and not 2 <= whole(trials, "the number of trials") <= MAX_TRIALS:
         raise ConfigError(f"the number of trials must be from 2 to {MAX_TRIALS:,}, not {brief(trials)}")
-    budget = trials or (DEFAULT_TRIALS if _is_searched_widely(methods) else None)
+    budget = trials or (DEFAULT_TRIALS if any(_asks_for_more(*method) for method in methods) else None)
     contenders = [_contender(label, *method, settings, budget) for label, method in zip(labels, methods, strict=True)]
     counts = {len(contender.points) for contender in contenders}
     if counts == {1}:

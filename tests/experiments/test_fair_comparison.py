@@ -24,6 +24,7 @@ from aldsgd.tuning.spaces import draw_points
 from baselines.discovery import entry_of_class
 from experiments import run
 from experiments.running.configuration import RunConfig
+from tests.helpers import warm
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.test_readme import listing
@@ -99,6 +100,24 @@ def test_a_variant_tries_the_values_of_al_dsgd_and_may_have_its_own():
     assert [{name: point[name] for name in aldsgd.space} for point in variant.points] == aldsgd.points
     aldsgd, variant = planned(("aldsgd", {"p1": 0.3}), (Cooled, {"p1": Range(0.5, 0.7)})).contenders
     assert aldsgd.fixed == {"p1": 0.3} and all(0.5 <= point["p1"] <= 0.7 for point in variant.points)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "passed", "searched"),
+    [
+        ("**others", "**others", "c1 c2 p1 p2"),
+        ("**others", "**{'c2': 0.0} | others", "c1 p1 p2"),
+        ("**others", "**others | {'p2': 0.2}", "c1 c2 p1"),
+        ("**others", "p1=lambda t: 1 / (t + 9), **others", "c1 c2 p2"),
+        ("c2=0, **others", "c2=c2, **others", "c1 p1 p2"),
+        ("p1=0.2, **others", "p1=lambda t: p1 / (t + 1), **others", "c1 c2 p1 p2"),
+        ("c2: Annotated[float, Range(0, 0.2)] = 0", "c2=c2", "c2"),
+    ],
+)
+def test_a_coefficient_that_a_variant_presets_is_not_searched(arguments, passed, searched):
+    scope = {"ALDSGD": ALDSGD, "Annotated": Annotated, "Range": Range, "__name__": "cell"}
+    exec(f"class Mine(ALDSGD):\n def __init__(self, core, {arguments}): super().__init__(core, {passed})", scope)
+    assert [*planned("aldsgd", scope["Mine"], trials=2).contenders[1].space] == ["lr", *searched.split()]
 
 
 @pytest.mark.parametrize(("higher_is_better", "best"), [(True, [0.2, 0.1]), (False, [0.1, 0.4])])
@@ -250,6 +269,28 @@ def test_the_guide_gives_the_same_numbers_in_python_and_on_the_command_line(tmp_
         assert tex.with_suffix(suffix).read_text() == Path(f"softmax{suffix}").read_text()
     assert pd.read_csv("softmax.trials.csv", comment="#").groupby("method")["score, mean"].nunique().min() > 1
     del sys.modules["softmax"]
+
+
+@pytest.mark.long
+def test_a_comparison_works_beside_the_users_own_experiments_and_figures(tmp_path):
+    for name in ("experiments.py", "figures/__init__.py", "baselines/mine.py"):
+        (tmp_path / name).parent.mkdir(exist_ok=True)
+        (tmp_path / name).write_text("OWNER = 'user'")
+    program = """
+import figures
+from aldsgd import compare, graphs, load
+
+data, seeds = load("digits").subset(80, 20), dict(tuning_seeds=[7], seeds=[0])
+comparison = compare(["dpsgd", "aldsgd"], "logistic", data, graph=graphs.ring(3), epochs=1, lr=[0.1, 0.2], **seeds)
+comparison.save("mine")
+import baselines.mine, experiments
+print(comparison)
+import figures
+assert experiments.OWNER == figures.OWNER == baselines.mine.OWNER == "user"
+"""
+    (tmp_path / "program.py").write_text(program)
+    done = warm.run(["program.py"], tmp_path, PYTHONPATH=str(ROOT))
+    assert done.returncode == 0 and "| AL-DSGD" in done.stdout and (tmp_path / "mine.pdf").exists(), done.stderr
 
 
 @pytest.mark.long

@@ -27,6 +27,7 @@ pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 NOTEBOOK = ROOT / "figures" / "explore.ipynb"
 CELLS = [cell for cell in json.loads(NOTEBOOK.read_text(encoding="utf-8"))["cells"] if cell["cell_type"] == "code"]
+SHORTER = {"trials=16": "trials=2, epochs=1, seeds=[0]"}
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +44,7 @@ def executed(results: Path, monkeypatch, changes: dict[str, str] | None = None) 
     monkeypatch.setenv("ALDSGD_RESULTS", os.path.relpath(results, ROOT))
     book = nbformat.read(NOTEBOOK, as_version=4)
     for cell in book.cells:
-        for old, new in (changes or {}).items():
+        for old, new in (SHORTER | (changes or {})).items():
             cell.source = cell.source.replace(old, new)
     nbclient.NotebookClient(book, resources={"metadata": {"path": NOTEBOOK.parent}}).execute()
     return [output for cell in book.cells if cell.cell_type == "code" for output in cell.outputs]
@@ -64,14 +65,16 @@ def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
         for suffix in ("csv", "jsonl"):
             shutil.copy(ROOT / "results" / "experiments" / f"{log}.{suffix}", tmp_path / "experiments")
     outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"skew"'})
-    assert pictures(outputs) == 5 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
-    columns = re.findall("<th>(.*?)</th>", outputs[-1]["data"]["text/html"])
+    assert pictures(outputs) == 6 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
+    *_, log, comparison = (each["data"]["text/html"] for each in outputs if "text/html" in each.get("data", ()))
+    assert "<td>Softmax minus AL-DSGD</td>" in re.sub(r"<td [^>]*>", "<td>", comparison)
+    columns = re.findall("<th>(.*?)</th>", log)
     assert {"key", "lr", "seed", "mean_accuracy"} <= {*columns}
 
 
 def test_it_runs_on_runs_of_ones_own(own, monkeypatch):
     outputs = executed(own, monkeypatch)
-    assert pictures(outputs) == 5 and re.search(r"own runs +2 +1 +all runs", text(outputs))
+    assert pictures(outputs) == 6 and re.search(r"own runs +2 +1 +all runs", text(outputs))
 
 
 def test_runs_that_no_experiment_lists_stand_under_their_methods(own, tmp_path):
@@ -111,7 +114,7 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     """No paths of a machine, no errors, and as many runs as there are. Otherwise: make figures."""
     outputs = [output for cell in CELLS for output in cell["outputs"]]
     said = "\n".join("".join(output.get("text", output.get("data", {}).get("text/plain", ""))) for output in outputs)
-    assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 5
+    assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 6
     assert "/home/" not in said and str(ROOT) not in said and "Error" not in said
     assert NOTEBOOK.stat().st_size < 600_000
     assert said.lstrip().startswith(("Exception reporting", "D-PSGD (baseline)")) and re.search(
