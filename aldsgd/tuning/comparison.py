@@ -10,14 +10,12 @@ from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-
-from aldsgd.baselines import discovery
+import aldsgd.baselines.discovery as discovery
 from aldsgd.graphs import Topology, as_graphs
 from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
 from aldsgd.records.runs import Run
-from aldsgd.support.as_python import scalar
+from aldsgd.support.as_python import python, scalar
 from aldsgd.support.errors import ConfigError, amount, brief
 from aldsgd.support.paths import user_path
 from aldsgd.support.shared_names import own_packages
@@ -170,8 +168,8 @@ def _read_values(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
 
     def read(name: str, value: Any) -> Any:
         is_one_tuple = isinstance(value, tuple) and isinstance(entry.defaults.get(name), tuple)
-        is_sequence = isinstance(value := scalar(value), list | tuple | range | np.ndarray)
-        return [*map(scalar, value)] if is_sequence and not is_one_tuple else value
+        is_sequence = isinstance(value, list | tuple | range) or getattr(value, "ndim", None) == 1
+        return [*python(value)] if is_sequence and not is_one_tuple else scalar(value)
 
     return {name: read(name, value) for name, value in options.items()}
 

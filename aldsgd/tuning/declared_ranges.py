@@ -4,7 +4,7 @@ import warnings
 from collections.abc import Mapping
 from typing import Any
 
-from aldsgd.baselines import discovery
+import aldsgd.baselines.discovery as discovery
 from aldsgd.method.catalogue import Method, Setting
 from aldsgd.method.ranges import Range
 from aldsgd.tracking import module_state

@@ -1,10 +1,10 @@
 """Turn the methods and options that a user names into a search, and reject a comparison that makes no sense."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from typing import Any
 
-from aldsgd.baselines import discovery
+import aldsgd.baselines.discovery as discovery
 from aldsgd.method.catalogue import Method, Options
 from aldsgd.method.ranges import Range
 from aldsgd.support.errors import ConfigError, brief, plain, whole
@@ -101,8 +101,9 @@ def _labels(methods: Sequence[tuple[Method, Given]]) -> Iterator[str]:
     for entry, given in methods:
         core = given.get("core", entry.defaults.get("core", "dpsgd"))
         labels.append(entry.label if core == "dpsgd" else f"{entry.label} on {discovery.method(core).label}")
-    for label, (_, given) in zip(labels, methods, strict=True):
-        namesakes = [other for each, (_, other) in zip(labels, methods, strict=True) if each == label]
+    labelled = [(label, given) for label, (_, given) in zip(labels, methods, strict=True)]
+    for label, given in labelled:
+        namesakes = [other for each, other in labelled if each == label and other is not given]
         own = [name for name, value in given.items() if any(other.get(name) != value for other in namesakes)]
         fixed = [f"{name}={plain(str(given[name]))}" for name in own if not isinstance(given[name], list | Range)]
         yield f"{label} ({', '.join(fixed or [f'{name} tuned' for name in own])})" if own else label
@@ -110,20 +111,21 @@ def _labels(methods: Sequence[tuple[Method, Given]]) -> Iterator[str]:
 
 def _check_effects(entry: Method, contender: Contender) -> None:
     """Raise ConfigError for an option that no trial uses, such as a sharpness without a soft selection."""
-    unused = {*contender.fixed, *contender.space} - {*TUNABLE}
+    unused, defaults = {*contender.fixed, *contender.space} - {*TUNABLE}, dict[str, Any]()
     for point in contender.points:
         for part, chosen in discovery.nested_methods(entry, {**contender.fixed, **point}, None):
             unused -= chosen.used().keys()
-            unused -= {name for name, value in part.defaults.items() if contender.fixed.get(name, ...) == value}
-    if unused:
-        raise ConfigError(f"{min(unused)} has no effect on {contender.label} with its other options; leave it out")
+            defaults |= part.defaults
+    for name in sorted(unused):
+        if name in contender.space or contender.fixed[name] != defaults[name]:
+            raise ConfigError(f"{name} has no effect on {contender.label} with its other options; leave it out")
 
 
 def _contender(label: str, entry: Method, given: Given, settings: TrainingOptions, budget: int | None) -> Contender:
     """Return a method with its trials. Without a budget, these are a list of learning rates."""
     assert isinstance(settings.lr, int | float)
     fixed, space = _split(entry, given, settings.lr, widely=budget is not None)
-    holders = [settings, *(chosen for _, chosen in reversed(_parts(entry, given)))]
+    holders: list[Any] = [settings, *(chosen for _, chosen in reversed(_parts(entry, given)))]
     known = {field.name: (getattr(holder, field.name), field.type) for holder in holders for field in fields(holder)}
     integers = [
         name
@@ -148,6 +150,8 @@ def _with_original(contender: Contender, contenders: Sequence[Contender]) -> Con
 
 
 def _checked_seeds(seeds: Sequence[int], what: str) -> list[int]:
+    if not isinstance(seeds, Iterable):
+        raise ConfigError(f"the {what} must be a list, such as [0, 1, 2], not {brief(seeds)}")
     distinct = list(dict.fromkeys(whole(seed, f"each of the {what}") for seed in seeds))
     if not distinct or not all(0 <= seed < 2**32 for seed in distinct):
         raise ConfigError(f"the {what} must be one or more numbers from 0 to 2^32 - 1, not {brief(seeds)}")
@@ -177,6 +181,8 @@ def plan_search(
     """
     methods = [(entry, _with_distinct_values(given)) for entry, given in methods]
     for entry, given in methods:
+        if twice := entry.defaults.keys() & TUNABLE:
+            raise ConfigError(f"{entry.label} has an option with the name of the setting {min(twice)}; rename it")
         if unknown := given.keys() - (known := option_names(entry, given)):
             raise ConfigError(f"{entry.label} has no option {plain(min(unknown))}; it has: {', '.join(sorted(known))}")
     labels = list(_labels(methods))

@@ -7,7 +7,7 @@ from typing import Any
 
 from torch import nn
 
-from aldsgd.baselines import discovery
+import aldsgd.baselines.discovery as discovery
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
 from aldsgd.data.tasks import Loss, task_of

@@ -103,6 +103,10 @@ def check_without_methods(options: Namespace) -> None:
             raise ConfigError(f"{flag} has no effect without --methods; leave it out")
 
 
+def _is_range(text: str) -> bool:
+    return ".." in text and "/" not in text  # a path may have two dots as well
+
+
 def _read_range(name: str, text: str) -> Range:
     limits = text.removesuffix(":log")
     try:
@@ -116,7 +120,7 @@ def _read_values(config: RunConfig, name: str, texts: Sequence[str]) -> Any:
     """Return what was typed for an option: its values as a list, or a ``Range``."""
     owner = next((entry.options for entry, _ in config.parts if name in entry.defaults), RunConfig)
     default = (DEFAULTS | options_of(config)).get(name)
-    if len(texts) == 1 and ".." in texts[0] and not isinstance(default, str):
+    if len(texts) == 1 and _is_range(texts[0]) and not isinstance(default, str):
         return _read_range(name, texts[0])
     if isinstance(default, bool):
         if not {text.lower() for text in texts} <= {"true", "false"}:
@@ -131,7 +135,7 @@ def _take_searched(options: Namespace, method_options: set[str]) -> Typed:
     """Return the options with several values or a range, and all tunable settings that were given, and unset them."""
     typed = take_axes(options)
     for name in options.sweepable:
-        if isinstance(text := getattr(options, name), str) and (name in TUNABLE or ".." in text and text[-1] != "."):
+        if isinstance(text := getattr(options, name), str) and (name in TUNABLE or _is_range(text)):
             typed[name] = [text]
     typed |= {"lr": options.lr} if options.lr else {}
     typed |= {"nesterov": ["true"]} if options.nesterov else {}
@@ -158,7 +162,7 @@ def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tu
     config = linked(configuration(shared), options.link)
     if shared.data is None:  # it named a dataset, and no folder
         options.dataset, options.data = config.dataset, None
-    given = {}
+    given: dict[str, Any] = {}
     for part, _ in bare.parts:
         given |= read_fields(Namespace(**typed), part.options)
     for option, texts in ({option: searched[option] for option in searched if option in names} | own).items():

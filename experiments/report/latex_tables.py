@@ -165,11 +165,11 @@ class Panel:
     widths: dict[int, int]
     page_width: int
     escape: Callable[[str], str]
-    #: Whether it leaves out a row that has only a name here.
-    skips_blank: bool = False
+    #: Whether it is one of several that a table asked for. These fill the width, and leave out their blank rows.
+    is_part: bool = False
 
     def _shows(self, row: Sequence[str]) -> bool:
-        return not self.skips_blank or is_heading(row) or any(row[position] for position in self.widths if position)
+        return not self.is_part or is_heading(row) or any(row[position] for position in self.widths if position)
 
     def height(self, row: Sequence[str]) -> float:
         """Estimate the height of a row."""
@@ -185,9 +185,13 @@ class Panel:
 
     def tabular(self, rows: Sequence[Sequence[str]]) -> list[str]:
         gap = min(USUAL_GAP, (self.page_width - sum(self.widths.values())) // max(1, len(self.widths) - 1))
+        sides = "".join(self.sides[position] for position in self.widths)
+        name, width, fill = "tabular", "", ""
+        if self.is_part:
+            name, width, fill = "tabular*", f"{{{self.page_width}pt}}", r"\extracolsep{\fill}"
         lines = [
             rf"\setlength{{\tabcolsep}}{{{max(gap, NARROWEST_GAP) / 2:g}pt}}",
-            rf"\begin{{tabular}}{{@{{}}{''.join(self.sides[position] for position in self.widths)}@{{}}}}",
+            rf"\begin{{{name}}}{width}{{@{{{fill}}}{sides}@{{}}}}",
             r"\toprule",
             " & ".join(map(self._head, self.widths)) + r" \\",
             r"\midrule",
@@ -199,7 +203,7 @@ class Panel:
                 lines.append(rf"\multicolumn{{{len(self.widths)}}}{{@{{}}l@{{}}}}{{{text}}} \\")
             else:
                 lines.append(" & ".join(self._cell(row[at], width) for at, width in self.widths.items()) + r" \\")
-        return [*lines, r"\bottomrule", r"\end{tabular}\par"]
+        return [*lines, r"\bottomrule", rf"\end{{{name}}}\par"]
 
     def _head(self, position: int) -> str:
         """Return a title, in as many lines as its column needs."""
@@ -245,9 +249,10 @@ def make_panels(
     sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
     keys = count_keys(rows)
     if breaks:
+        groups = group_columns(extents[:keys], extents[keys:], breaks, width)
         return [
-            Panel(titles, sides, widths, width, escape, skips_blank=True)
-            for group in group_columns(extents[:keys], extents[keys:], breaks, width)
+            Panel(titles, sides, widths, width, escape, is_part=len(groups) > 1)
+            for group in groups
             for widths in split_columns(extents[:keys], group, width, USUAL_GAP)
         ]
     return [

@@ -24,7 +24,7 @@ FinalRuns = Mapping[str, Mapping[int, Run]]
 _WORKERS = ("mean", "worst")
 _EDGE_MARK = "*"
 _NAMED_ELSEWHERE = {
-    *("method", "edits", "seed", "dataset", "model", "train_images", "epochs", "precision"),
+    *("method", "edits", "full_paths", "seed", "dataset", "model", "train_images", "epochs", "precision"),
     *("workers", "graph", "graphs", "split", "dirichlet_alpha"),
 }
 

@@ -38,6 +38,11 @@ class Cooled(ALDSGD):
         super().__init__(core, **others)
 
 
+class Heavy(ALDSGD):
+    def __init__(self, core, momentum=0.5):
+        super().__init__(core)
+
+
 def planned(*methods, trials=None, tuning_seeds=(7,), seeds=(0,)):
     """Plan a search of names or classes, each of which may be paired with its options."""
     pairs = [method if isinstance(method, tuple) else (method, {}) for method in methods]
@@ -209,6 +214,8 @@ def test_a_comparison_is_its_calls_of_train_and_keeps_no_models(digits):
         ([DPSGD, (ALDSGD, {"lr": [0.1, 0.2]})], {}, "equally many"),
         ([DPSGD, ALDSGD], {"lr": []}, "no value"),
         ([DPSGD, ALDSGD], {"trials": 10**6}, "from 2 to 1,000"),
+        ([DPSGD, Heavy], {}, "setting momentum; rename it"),
+        ([DPSGD, ALDSGD], {"seeds": 5}, "must be a list"),
         ([DPSGD, ALDSGD], {"seed": 1}, "seeds="),
         ([DPSGD, ALDSGD], {"split": [range(40)] * 4}, "give split a name"),
         ([DPSGD, "adpsgd"], {}, "virtual time"),
@@ -216,7 +223,7 @@ def test_a_comparison_is_its_calls_of_train_and_keeps_no_models(digits):
 )
 def test_compare_rejects_what_makes_no_sense_before_it_trains(methods, options, advice, digits):
     with pytest.raises(ConfigError, match=advice):
-        compare(methods, lambda: pytest.fail("it trains"), digits, **SMALL, **options)
+        compare(methods, lambda: pytest.fail("it trains"), digits, **SMALL | options)
 
 
 @pytest.mark.parametrize(
