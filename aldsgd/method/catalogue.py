@@ -87,7 +87,8 @@ class Option:
     def of(cls, argument: Parameter) -> "Option | None":
         """Return what makes an argument an option, if anything does. A ``Range`` alone is enough."""
         notes = getattr(argument.annotation, "__metadata__", ())
-        return next((told for told in notes if isinstance(told, cls)), range_of(argument) and cls(argument.name))
+        implied = cls(argument.name) if range_of(argument) else None
+        return next((told for told in notes if isinstance(told, cls)), implied)
 
 
 def arguments_of(make: Callable) -> tuple[Parameter, ...]:
@@ -365,7 +366,7 @@ class Method:
         if base is Options and _is_variant_on_core(make):
             return cls.of_variant(name, label, make, defaults=defaults, without=without, **more)
         arguments = arguments or arguments_of(make)
-        found, ranges, inherited = [], {}, {}
+        found, ranges, inherited = [], dict[str, Range](), dict[str, str]()
         for one in arguments:
             if (told := Option.of(one)) and one.name not in without:
                 made = option(defaults.get(one.name, one.default), told.help, told.choices, when=told.when)

@@ -6,7 +6,9 @@ from typing import Any
 
 import aldsgd.baselines.discovery as discovery
 from aldsgd.method.catalogue import Method, Setting
+from aldsgd.method.inheritance import real_arguments
 from aldsgd.method.ranges import Range
+from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
 
 _BUILT_IN = {name: entry for entry in discovery.METHODS.of_paper.values() for name in entry.ranges}
@@ -32,7 +34,7 @@ def _passes_on(entry: Method, name: str) -> bool:
     default, other = _BUILT_IN[name].defaults[name], _BUILT_IN[name].ranges[name].high
     try:
         return bool(_arguments(entry, {}).get(name) == default and _arguments(entry, {name: other}).get(name) == other)
-    except (TypeError, ValueError):  # it passes its own value beside **others, or would ignore the given one
+    except ConfigError:  # it sets the option itself, or would ignore it
         return False
 
 
@@ -41,4 +43,4 @@ def _arguments(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
     setting = Setting(workers=8, seed=0, steps_per_epoch=1, graph="ring", rate=lambda: lambda step: 1.0)
     with module_state.preserved(), warnings.catch_warnings(action="ignore"):
         method = discovery.build_nested(discovery.nested_methods(entry, options, None), setting)
-    return dict(getattr(method, "base_arguments", {}) | getattr(method, "own_arguments", {}))
+    return real_arguments(method)

@@ -111,7 +111,8 @@ def _labels(methods: Sequence[tuple[Method, Given]]) -> Iterator[str]:
 
 def _check_effects(entry: Method, contender: Contender) -> None:
     """Raise ConfigError for an option that no trial uses, such as a sharpness without a soft selection."""
-    unused, defaults = {*contender.fixed, *contender.space} - {*TUNABLE}, dict[str, Any]()
+    # A class may preset what gives an inherited option its effect, so its constructor checks those.
+    unused, defaults = {*contender.fixed, *contender.space} - {*TUNABLE, *entry.inherited}, dict[str, Any]()
     for point in contender.points:
         for part, chosen in discovery.nested_methods(entry, {**contender.fixed, **point}, None):
             unused -= chosen.used().keys()

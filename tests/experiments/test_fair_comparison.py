@@ -209,6 +209,7 @@ def test_a_comparison_is_its_calls_of_train_and_keeps_no_models(digits):
         ([DPSGD, (MATCHA, {"p1": 0.1})], {}, "MATCHA has no option p1"),
         ([DPSGD, MATCHA], {"p1": 0.1}, "p1 is neither"),
         ([DPSGD, (ALDSGD, {"sharpness": [1, 2]})], {}, "sharpness has no effect"),
+        ([DPSGD, (Cooled, {"sharpness": [2, 3]})], {}, "sharpness"),
         ([DPSGD, (ALDSGD, {"core": ["dpsgd", "matcha"]})], {}, "cannot be searched"),
         ([DPSGD, (ALDSGD, {"p1": [0.1, -1]})], {}, "p1 = -1"),
         ([DPSGD, (ALDSGD, {"lr": [0.1, 0.2]})], {}, "equally many"),
