@@ -91,9 +91,8 @@ def reported_cards() -> list[Gpu]:
     for index, uuid, *numbers, mode, model in re.findall(r"^(\d+)" + 5 * r", ([^,]*)" + r", (.*)$", answer, re.M):
         load, used, total = (float(text) if text.isdecimal() else 0.0 for text in numbers)  # else "[N/A]"
         used, total = used * 2**20, total * 2**20 or math.inf
-        most = (
-            _CONTEXT_BYTES if mode.startswith("Exclusive") else max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
-        )
+        harmless = max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
+        most = _CONTEXT_BYTES if mode.startswith("Exclusive") else harmless
         is_idle = load < IDLE_LOAD and used < most and mode != "Prohibited"
         cards.append(Gpu(index, 0, uuid if uuid.startswith("GPU-") else "", model, load, total - used, is_idle))
     return cards

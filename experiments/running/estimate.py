@@ -36,10 +36,10 @@ SAMPLE_MS = {
     "gpt": 11.0,
 }
 #: The same with ``--engine fused``, for the models that it runs. Only the first two were timed. The small ResNet's
-#: is the median of the recorded runs, which is a third above its step on an idle machine.
+#: is that of a typical recorded run. It lies between an idle processor (0.25) and one whose cores are all busy (0.55).
 FUSED_SAMPLE_MS = {
     "resnet50_narrow": 5.5,
-    "resnet_small": 0.33,
+    "resnet_small": 0.35,
     "resnet_small_gn": 0.6,
     "cnn": 0.15,
     "wrn28_10": 120.0,

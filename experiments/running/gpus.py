@@ -1,6 +1,5 @@
 """Choose the GPUs of a command, and report those that cannot work or will stay idle. Importing this loads no torch."""
 
-import math
 import os
 import re
 import warnings
@@ -102,9 +101,9 @@ def first_device(execution: Execution) -> str:
     return next((f"cuda:{gpu.number}" for gpu in _chosen_gpus(execution)), execution.device)
 
 
-def free_gpu_memory(execution: Execution) -> float:
-    """Return the bytes that are free on each of the GPUs that ``--gpus`` has chosen; infinity if that is unknown."""
-    return min((gpu.free_bytes for gpu in _chosen_gpus(execution)), default=math.inf)
+def free_gpu_memory(execution: Execution) -> list[float]:
+    """Return the free bytes of each GPU that ``--gpus`` has chosen. Before it has chosen, the list is empty."""
+    return [gpu.free_bytes for gpu in _chosen_gpus(execution)]
 
 
 def release_unused_gpus(execution: Execution, *, used: int) -> None:

@@ -184,7 +184,8 @@ def _with_gpus(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, li
     gpus, memory = expected_gpu_count(execution), free_gpu_memory(execution)
 
     def fits(job: Job, processes: int) -> bool:
-        return job.memory(replace(execution, processes=processes)) / processes <= memory
+        share = job.memory(replace(execution, processes=processes)) / processes
+        return all(share <= free for free in memory[:processes])
 
     def best_spread(job: Job) -> Execution:
         most = gpus if job.allows_processes else 1

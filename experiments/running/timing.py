@@ -1,5 +1,6 @@
 """``--measure``: time some steps and an evaluation of each network on this machine. Nothing is stored."""
 
+import gc
 import math
 import time
 import warnings
@@ -26,6 +27,8 @@ from experiments.running.samples import samples_of
 SECONDS = 2.0
 MIN_STEPS, MAX_STEPS = 3, 200
 MIN_TEST_SAMPLES, MAX_TEST_SAMPLES = 32, 2000
+#: The split does not change the time of a step, and so few samples may not allow the run's.
+SPLIT_FIELDS = ("split", "dirichlet_alpha", "min_shard")
 
 
 def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, str, dict[tuple, float]]:
@@ -43,9 +46,12 @@ def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Executio
     for kind, job in {estimate.kind_of(job.config): job for job in reversed(jobs)}.items():
         config, placed = job.config, placement.of(job.config)
         threads = estimate.threads_of(placed)
-        alone = replace(placed, device=device, gpus=None, jobs=1, processes=1, threads=threads)
-        print(f"Timing {config.model} in {config.precision} on {gpu or 'the CPU'}:", end=" ", flush=True)
+        alone = replace(placed, device=device, jobs=1, processes=1, threads=threads)
+        print(
+            f"Timing {config.model} ({config.dataset}, {config.precision}) on {gpu or 'the CPU'}:", end=" ", flush=True
+        )
         torch.set_num_threads(threads)
+        gc.collect()  # the parts of the previous trainer refer to each other, and would keep its memory
         try:
             seconds = _time_run(config, alone, execution.engine)
         except torch.OutOfMemoryError:
@@ -66,7 +72,8 @@ def _time_run(config: RunConfig, execution: Execution, engine: str) -> float:
     all_steps = config.epochs * steps_per_epoch(all_train, config.workers, config.batch)
 
     # The short epochs add up to the length of the real run, which decides the engine.
-    short = config.but(epochs=max(3, math.ceil(all_steps / steps)), split="iid", interim_images=None)
+    short = config.but(epochs=max(3, math.ceil(all_steps / steps)), interim_images=None)
+    short = short.but(**{name: getattr(RunConfig(), name) for name in SPLIT_FIELDS})
     short = short.but(bn_images=max(2, config.bn_images * tests // all_test))
     with warnings.catch_warnings(action="ignore"):  # a run on random labels may diverge
         settings = short.settings(execution.device, engine)
@@ -89,9 +96,9 @@ def _samples(config: RunConfig, execution: Execution, train: int, test: int) -> 
     if config.dataset not in IMAGE_SETS:
         data = samples_of(config, execution)
         return data.subset(train, test), (len(data.train_inputs), len(data.test_inputs))
-    source, generator = DATASETS[config.dataset], torch.Generator().manual_seed(0)
-    arrays = []
-    for count in (train, test):
-        arrays.append(torch.randint(256, (count, *source.shape), dtype=torch.uint8, generator=generator))
-        arrays.append(torch.arange(count) % source.classes)
-    return Data.from_arrays(*arrays, classes=source.classes), estimate.sample_counts(config)  # type: ignore[misc]
+    info, generator = DATASETS[config.dataset], torch.Generator().manual_seed(0)
+    train, test = map(min, (train, test), estimate.sample_counts(config))
+    images = torch.randint(256, (train + test, *info.shape), dtype=torch.uint8, generator=generator)
+    labels = torch.arange(train + test) % info.classes
+    data = Data.from_arrays(images[:train], labels[:train], images[train:], labels[train:], info.classes)
+    return data, estimate.sample_counts(config)

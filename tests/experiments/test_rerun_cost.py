@@ -146,14 +146,14 @@ def slow_machine(monkeypatch):
 
 
 def test_measured_times_replace_the_estimate_for_each_precision(slow_machine, tmp_path, capsys):
-    config = MID.but(model="logistic")
+    config = MID.but(model="logistic", split="dirichlet", dirichlet_alpha=0.1, min_shard=500)
     execution = Execution(threads=1, data=str(tmp_path / "absent"))
     configs = [config, config.but(seed=1), config.but(precision="float64")]
     *_, factors = timing.measure_factors(jobs_of(configs, execution), execution)
     seconds = 0.3 + 20 * 391 * 0.5 + 9 * (19 * 2000 + 3 * 10_000) * 0.001
     assert [factor * run_seconds(config, execution) for factor in factors.values()] == pytest.approx([seconds] * 2)
     printed = capsys.readouterr().out
-    assert printed.count("500.0 ms per step") == 2 and "logistic in float64 on the CPU" in printed
+    assert printed.count("500.0 ms per step") == 2 and "logistic (cifar10, float64) on the CPU" in printed
 
 
 @pytest.mark.long

@@ -1,6 +1,5 @@
 """The table of what is recorded at full size, and what the rest costs."""
 
-from collections.abc import Sequence
 from pathlib import Path
 
 from experiments.report.cells import Cell, Table
@@ -13,7 +12,7 @@ from experiments.study.lookup import find_runs
 
 def rerun_cost_table(root: Path) -> Table:
     """Return a row for each of the paper's scripts and datasets, and one for all of them together."""
-    parts: dict[str, Sequence[RunConfig]] = {}
+    parts: dict[str, list[RunConfig]] = {}
     for study in paper_studies():
         datasets = by_dataset([run.config for run in study.planned_runs("paper")])
         for dataset, configs in datasets.items():
