@@ -22,7 +22,7 @@ def methods(monkeypatch):
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("commit", ["3b9a5476", "e85b3fcf", "fb9e31a8", "fc6a743c"])
+@pytest.mark.parametrize("commit", ["3b9a5476", "e85b3fcf", "fb9e31a8", "fc6a743c", "eec7ec2f"])
 def test_pickled_methods_and_optimizers_compute_what_they_did(methods, commit):
     stored = pickle.loads(gzip.decompress((RELEASED / commit / "methods.pickle.gz").read_bytes()))
     assert len(stored) > 50

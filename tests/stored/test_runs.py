@@ -6,10 +6,11 @@ models of a program that trains ``own_model`` with the library. 3b9a5476 has all
 ``hooked.py``, the program of a user's method with every hook of that version, with what it left.
 e85b3fcf has the same, with ``updated.py`` as its program. e499cb71 has the quickstart and two programs,
 ``interrupted.py`` and ``own_study.py``. fb9e31a8 has the quickstart and ``own_code.py``. fc6a743c has the quickstart
-with its archive, ``stored.py``, and ``changed``, the runs of ``CHANGED``.
+with its archive, ``stored.py``, and ``changed``, the runs of ``CHANGED``. eec7ec2f has ``engines.py``.
 """
 
 import copy
+import gzip
 import json
 import pickle
 import re
@@ -38,6 +39,7 @@ from experiments import convergence, quickstart, run
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.studies import run_study
+from tests.workers.test_fused import needs_compiler
 
 RELEASED = Path(__file__).parents[1] / "released"
 RESULTS = RELEASED.parents[1] / "results"
@@ -203,6 +205,23 @@ def test_a_run_resumes_from_a_checkpoint_in_the_middle_of_an_epoch(tmp_path):
     rows = trainer.run(checkpoints=shutil.copytree(kept / "checkpoints", tmp_path / "kept")).rows
     assert trainer.resumed == "after step 2 of epoch 4 of 5"
     same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
+
+
+@pytest.mark.parametrize(
+    "engine", ["vmap", "products", "unfolded", "stacked", pytest.param("fused", marks=needs_compiler)]
+)
+def test_a_run_resumes_with_its_engine_and_equals_its_pickled_result(tmp_path, engine, monkeypatch):
+    monkeypatch.setattr("aldsgd.engines.fused.trial.run_trial", lambda: None)
+    kept = RELEASED / "eec7ec2f" / "engines" / engine
+    stored = pickle.loads(gzip.decompress((kept / "result.pickle.gz").read_bytes()))
+    trainer = program("eec7ec2f", "engines")["trainer"](engine, "auto")
+    resumed = trainer.run(checkpoints=shutil.copytree(kept / "checkpoints", tmp_path / "kept"))
+    assert (trainer.begun, resumed.workers.engine, stored.workers.engine) == (3, engine, engine)
+    same(pd.DataFrame(resumed.rows), pd.DataFrame(stored.rows))
+    images = torch.linspace(-1, 1, 128).view(2, 1, 8, 8)
+    for result in (resumed, stored):
+        result.workers.train(False)
+    torch.testing.assert_close(resumed.workers.outputs(images), stored.workers.outputs(images), rtol=1e-3, atol=1e-4)
 
 
 def test_a_subclass_of_a_related_method_resumes_from_its_checkpoint(tmp_path):
