@@ -51,7 +51,7 @@ class Situation:
         images: The number of images in a batch; 0 for other inputs.
         pixels: The number of pixels of one.
         is_custom: Whether the model holds a class of the user's.
-        has_avx2_only: Whether the processor has AVX2 but not AVX-512.
+        instructions: The widest vector instructions of the processor, as torch names them.
         suits_onednn: Whether the linear layers are large, and oneDNN multiplies faster on this processor.
         refusal: Returns why the named engine cannot be used, or None.
     """
@@ -67,7 +67,7 @@ class Situation:
     images: int = 0
     pixels: int = 0
     is_custom: bool = False
-    has_avx2_only: bool = False
+    instructions: str = ""
     suits_onednn: bool = False
     refusal: Callable[[str], str | None] = lambda name: None
 
@@ -100,7 +100,7 @@ def _on_cpu(run: Situation) -> Iterator[Choice]:
     is_long = run.seconds > SHORT_SECONDS and run.precision == "float32"
     may_stack = is_long and run.workers > 1
     if is_long and run.widths:
-        if run.has_avx2_only and _suits_unfolding(run):
+        if run.instructions == "AVX2" and _suits_unfolding(run):
             yield Choice("unfolded", "the convolutions are narrow")
         if may_stack and min(run.widths) < VECTOR_CHANNELS and max(run.widths) <= STACKED_CHANNELS:
             yield Choice("stacked", "the convolutions are narrow")
@@ -110,7 +110,7 @@ def _on_cpu(run: Situation) -> Iterator[Choice]:
         yield Choice("onednn", "the linear layers are large, and oneDNN multiplies faster on this processor")
     if may_stack or not run.is_custom:
         yield Choice("vmap", "every layer can be stacked")
-    if may_stack and run.has_avx2_only:
+    if may_stack and run.instructions in ("AVX2", "AVX512"):  # it has been measured on no others
         yield Choice("products", "the model is a chain of linear layers")
 
 
