@@ -50,9 +50,10 @@ class Situation:
         widths: The output channels of each convolution.
         images: The number of images in a batch; 0 for other inputs.
         pixels: The number of pixels of one.
+        has_large_products: Whether a linear layer is large enough to repay a call of oneDNN.
         is_custom: Whether the model holds a class of the user's.
         instructions: The widest vector instructions of the processor, as torch names them.
-        suits_onednn: Whether the linear layers are large, and oneDNN multiplies faster on this processor.
+        has_slow_products: Whether MKL, which multiplies torch's matrices, is slower than oneDNN on this processor.
         refusal: Returns why the named engine cannot be used, or None.
     """
 
@@ -66,9 +67,10 @@ class Situation:
     widths: tuple[int, ...] = ()
     images: int = 0
     pixels: int = 0
+    has_large_products: bool = False
     is_custom: bool = False
     instructions: str = ""
-    suits_onednn: bool = False
+    has_slow_products: bool = False
     refusal: Callable[[str], str | None] = lambda name: None
 
 
@@ -99,18 +101,19 @@ def _on_cpu(run: Situation) -> Iterator[Choice]:
     """Yield the engines that beat the loop on a CPU, the fastest first."""
     is_long = run.seconds > SHORT_SECONDS and run.precision == "float32"
     may_stack = is_long and run.workers > 1
+    is_x86 = run.instructions in ("AVX2", "AVX512")  # "unfolded" and "products" were measured on no other processor
     if is_long and run.widths:
-        if run.instructions == "AVX2" and _suits_unfolding(run):
+        if is_x86 and not run.has_slow_products and _suits_unfolding(run):
             yield Choice("unfolded", "the convolutions are narrow")
         if may_stack and min(run.widths) < VECTOR_CHANNELS and max(run.widths) <= STACKED_CHANNELS:
             yield Choice("stacked", "the convolutions are narrow")
         if run.seconds >= FUSED_SECONDS and run.threads <= FUSED_THREADS * run.usable_threads:
             yield Choice("fused", "a long run on a CPU")
-    if is_long and run.suits_onednn:
+    if is_long and run.has_large_products and run.has_slow_products:
         yield Choice("onednn", "the linear layers are large, and oneDNN multiplies faster on this processor")
     if may_stack or not run.is_custom:
         yield Choice("vmap", "every layer can be stacked")
-    if may_stack and run.instructions in ("AVX2", "AVX512"):  # it has been measured on no others
+    if may_stack and is_x86:
         yield Choice("products", "the model is a chain of linear layers")
 
 

@@ -1,5 +1,6 @@
 """Which engine a run on a CPU takes by itself, and that it computes what the plain loop does."""
 
+from dataclasses import replace
 from functools import partial
 
 import pytest
@@ -98,6 +99,13 @@ def test_the_length_of_a_run_decides(epochs, engine, monkeypatch):
     trainer = trainer_for(DPSGD(ring(4)), models.for_data("resnet_small", DATA), DATA, Settings(epochs=epochs))
     choose_engine(trainer)
     assert trainer.workers.engine == engine
+
+
+def test_narrow_convolutions_are_unfolded_unless_the_processor_multiplies_slowly():
+    lenet = choice.Situation(seconds=60, workers=8, widths=(6, 16), images=16, pixels=28 * 28, instructions="AVX512")
+    assert choice.choose(lenet).name == "unfolded"
+    assert choice.choose(replace(lenet, has_slow_products=True)).name == "stacked"
+    assert choice.choose(lenet, without=["unfolded", "stacked"]).name == "fused"
 
 
 def test_a_resumed_run_keeps_the_engine_of_its_checkpoint(tmp_path, monkeypatch):
