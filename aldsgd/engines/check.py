@@ -6,7 +6,7 @@ Rounding can also push a single activation across the kink of a ReLU. So an engi
 the same worker is past its limit on each of several mini-batches, and a sound engine mostly needs only the first.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from typing import NamedTuple
@@ -84,13 +84,13 @@ def compare_with_loop(
     effects_of_rounding: list[Tensor] = []
     with _restored(workers) as original:
         for _ in range(warm_up):
-            with _lent(workers):
+            with _lent(workers, everyone):
                 step(BATCHES)
         for t in range(BATCHES):
             _move_parameters(workers, original)
             expected = run_loop(t)
             workers.gradients.fill_(torch.nan)  # so that the loop's gradients cannot pass for the engine's
-            with _lent(workers):
+            with _lent(workers, everyone):
                 actual = _read_results(workers, compared, step(t)[compared])
                 workers.train(False)
                 actual[OUTPUT] = _sample(workers.outputs(batch(t)[0][0])[compared])
@@ -121,12 +121,13 @@ def _move_parameters(workers: Workers, original: Tensor, *, noise: float = 0.0) 
 
 def _run_loop(workers: Workers, compared: list[int], batch: Batch, t: int, *, decay: float) -> Results:
     inputs, targets = batch(t)
-    with _lent(workers), workers.arithmetic.flags():
+    with _lent(workers, compared), workers.arithmetic.flags():
         losses = Loop(workers).some(inputs[compared], targets[compared], t, compared)
         workers.decay(decay)
         workers.unused.clear()  # not every engine keeps this up to date
         results = _read_results(workers, compared, losses)
-        workers.train(False)
+        for i in compared:
+            workers.modules[i].train(False)
         outputs = [workers.output(workers.modules[i], inputs[0], workers.hosted[i]) for i in compared]
     return results | {OUTPUT: _sample(torch.stack(outputs))}
 
@@ -163,11 +164,11 @@ def _relative_differences(actual: Results, expected: Results) -> Tensor:
 
 
 @contextmanager
-def _lent(workers: Workers) -> Iterator[None]:
-    """Afterwards the models and the loss have forgotten the passes inside the block."""
+def _lent(workers: Workers, positions: Sequence[int]) -> Iterator[None]:
+    """Afterwards the models at these positions and the loss have forgotten the passes inside the block."""
     with workers.losses.tested(), ExitStack() as restored:
-        for module in workers.modules:
-            restored.enter_context(lent(module))
+        for i in positions:
+            restored.enter_context(lent(workers.modules[i]))
         yield
 
 
