@@ -43,9 +43,7 @@ def download_file(urls: Sequence[str], path: Path, algorithm: str, checksum: str
     """
 
     def is_right(file: Path) -> bool:
-        with file.open("rb") as content:
-            digest = hashlib.file_digest(content, partial(hashlib.new, algorithm, usedforsecurity=False))
-        return digest.hexdigest() == checksum
+        return hashlib.new(algorithm, file.read_bytes(), usedforsecurity=False).hexdigest() == checksum
 
     def fetch(url: str, temporary: Path) -> None:
         with temporary.open("wb") as file:
