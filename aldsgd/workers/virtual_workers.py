@@ -17,6 +17,7 @@ import torch.nn.functional as F
 from torch import Tensor, nn
 
 from aldsgd.data.tasks import Loss
+from aldsgd.engines.loop import Loop
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.workers.engines import first_engine, start_engine
@@ -364,10 +365,10 @@ class Workers:
             return tested(lambda: model(inputs.clone(memory_format=self.layout))).to(self.dtype)
 
     @torch.no_grad()
-    def outputs(self, inputs: Tensor) -> Tensor:
-        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...)."""
+    def outputs(self, inputs: Tensor, path: Loop | None = None) -> Tensor:
+        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by the engine or another ``path``."""
         with self.arithmetic.flags(), self.arithmetic.forward():
-            return self.path.outputs(inputs).to(self.dtype)
+            return (path or self.path).outputs(inputs).to(self.dtype)
 
 
 def is_large_and_grey(inputs: Tensor) -> bool:
