@@ -95,7 +95,7 @@ class _Rewindable(Iterator[Any]):
 
 
 #: Variables that share an iterator keep sharing it.
-_rewindable = cache(_Rewindable)
+_rewindable: Any = cache(_Rewindable)
 
 
 class Snapshot:

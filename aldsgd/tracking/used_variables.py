@@ -111,9 +111,9 @@ def used_by(*objects: object) -> Used:
             ]
         elif isinstance(value, dict | list | tuple):
             entries = (value.items() if isinstance(value, dict) else enumerate(value)) if len(value) < 100 else ()
-            objects_in = [(name, each) for name, each in entries if hasattr(each, "__dict__") or type(each) is dict]
-            used.bound.extend(pair for pair in objects_in if _is_settings_object(*pair))
-            waiting += [each for _, each in objects_in]
+            inside: list[Any] = [pair for pair in entries if hasattr(pair[1], "__dict__") or type(pair[1]) is dict]
+            used.bound.extend(pair for pair in inside if _is_settings_object(*pair))
+            waiting += [each for _, each in inside]
         else:
             attributes = getattr(value, "__dict__", {})  # a cached function is an object that wraps it
             waiting += [type(value), attributes.get("__wrapped__"), attributes.get("made_with")]

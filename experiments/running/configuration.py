@@ -257,7 +257,7 @@ class RunConfig(TrainingOptions, Recordable):
 
         own = {f.name for f in fields(Settings)} & set(NAMES) - set(self.unused)
         values = {name: getattr(self, name) for name in own}
-        clock = None
+        clock: Any = None
         if self.in_virtual_time:
             used = set(choices.OF_CLOCK) - set(self.unused)
             clock = Clock(**{name: getattr(self, name) for name in used})
@@ -265,11 +265,12 @@ class RunConfig(TrainingOptions, Recordable):
 
     def algorithm(self, steps_per_epoch: int) -> Algorithm:
         """Build the method on its graphs. Raises ConfigError for an invalid graph or option."""
+        graph: Any = self.graph if self.uses_graph else None
         setting = Setting(
             self.workers,
             self.seed,
             steps_per_epoch,
-            self.graph if self.uses_graph else None,
+            graph,
             self.graphs,
             self.graph_order,
             self.disconnected,

@@ -96,7 +96,7 @@ FIXED_OPTIONS = {
 
 def recorded_options(entry: Method, chosen: Options) -> dict[str, Any]:
     """Return those of a method's options that its record holds."""
-    omitted = _omitted_defaults(entry.name, entry.options)
+    omitted = _omitted_defaults(entry.name, entry.options)  # type: ignore[arg-type]
     return {name: value for name, value in chosen.used().items() if name not in omitted or value != omitted[name]}
 
 
@@ -167,7 +167,7 @@ class Recordable:
         """
         if "held_record" in vars(self):
             return dict(vars(self)["held_record"])
-        defaults, unused = field_defaults(type(self)), self.unused
+        defaults, unused = field_defaults(type(self)), self.unused  # type: ignore[arg-type]
         values = {name: default if name in unused else getattr(self, name) for name, default in defaults.items()}
         record = {name: value for name, value in values.items() if name in FIXED_FIELDS or value != defaults[name]}
         record |= dict.fromkeys(COMMON_OPTIONS)

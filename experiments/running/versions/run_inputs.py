@@ -71,7 +71,8 @@ def inputs_of(config: RunConfig, execution: Execution, checkpoints: Path) -> dic
     """Return what the user's code of a run has used so far, also before the run was resumed."""
     _, earlier = noted_inputs(checkpoints)
     return {
-        kind: earlier.get(kind, {}) | version_of(kind, config).inputs(config, execution) for kind in kinds_of(config)
+        kind: {**earlier.get(kind, {}), **version_of(kind, config).inputs(config, execution)}
+        for kind in kinds_of(config)
     }
 
 
