@@ -248,7 +248,7 @@ def test_another_method_is_added_where_it_can_run():
         ("--epochs 0", "--epochs 0 must be"),
         ("--lr -1", "above zero"),
         ("--methods dpgsd", "unknown method 'dpgsd'"),
-        ("--dataset tinyshakespeare", "choose one of: cifar10"),
+        ("--dataset tinyshakespeare", "choose one of: digits"),
         ("--methods dpsgd --w-n 0.1", "--w-n has no effect"),
         ("--dirichlet-alpha 0.1 --split iid", "no other split"),
         ("--split dirichlet --list", "--dirichlet-alpha"),
