@@ -65,6 +65,7 @@ def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: 
     if not exchange.fixed:
         links = links.led_by(scores.of_all().tolist())
     hood = network.neighbourhood(links)
+    hood.step = network.step
     is_one_row = exchange.codec is None and len(tensors) == 1
     # This calls ``exchange.rule.rows``, which for AL-DSGD is ``Averaging.rows`` in aldsgd/al_dsgd.py.
     C = network.coefficients(exchange, hood, scores.over(hood, tensors[0] if is_one_row else None), lr, tensors)

@@ -81,13 +81,12 @@ class Variants(Wrapper):
         share: Callable[[int], float] | None,
         shared: int,
     ) -> None:
-        check_spelling(type(self))
+        kind: type = type(self)
+        check_spelling(kind)
         if share is not None and not callable(share):
             raise ConfigError(f"share = {brief(share)} must be a function of the step")
         self.judge, self.share = judge, share
-        keep_seed(
-            self, seed, is_random=judge == "random" or self.has_own_leaders or "seed" in names_read_by(type(self))
-        )
+        keep_seed(self, seed, is_random=judge == "random" or self.has_own_leaders or "seed" in names_read_by(kind))
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)
         if self.order == "printed" and (self.parts or share):
@@ -121,8 +120,10 @@ class Variants(Wrapper):
 
     def may_depend_on_step(self) -> bool:
         """Return whether ``around`` needs the step t, as any user's code may. Otherwise its results are cached."""
+        if self._has_schedule() or self.has_own_leaders and any(map(takes_step, self._choices())):
+            return True
         is_users_code = is_overridden(self, "around") or is_edited(*_FILES)
-        return self._has_schedule() or self.has_own_leaders or is_users_code and takes_step(self.around)
+        return is_users_code and takes_step(self.around)
 
     def _choices(self) -> tuple[Choice, Choice]:
         if (selection := self.parts.get("selection", "argmin")) == "argmin":
@@ -132,9 +133,10 @@ class Variants(Wrapper):
     def leaders_at(self, t: int) -> Leaders:
         """Return what chooses the leaders at step t."""
         choices = self._choices()
-        if not (self.has_own_leaders or is_edited(*_FILES)):
+        is_own = tuple(is_overridden(self, name) or is_edited(*_FILES) for name in CHOICES)
+        if not any(is_own):
             return Leaders(*choices)
-        return OwnLeaders(*choices, tuple(t if takes_step(choice) else None for choice in choices), self.seed, t)
+        return OwnLeaders(*choices, is_own, tuple(t if takes_step(choice) else None for choice in choices), self.seed)
 
     def scheduled_arguments(self) -> dict[str, Callable[[int], float]]:
         """Return the arguments that are functions of the step, by name."""

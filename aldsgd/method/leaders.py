@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass, field
-from functools import partial
+from functools import lru_cache, partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any
 
@@ -24,9 +24,14 @@ CHOICES = ("loss_leader", "degree_leader")
 CHECKED_STEPS = 8
 
 
-def takes_step(choice: Choice) -> bool:
-    """Return whether a choice has the parameter t."""
-    return "t" in signature(choice).parameters
+def takes_step(function: Callable[..., Any]) -> bool:
+    """Return whether a function has the parameter t."""
+    return _has_parameter_t(getattr(function, "__func__", function))
+
+
+@lru_cache(maxsize=64)
+def _has_parameter_t(function: Callable[..., Any]) -> bool:
+    return "t" in signature(function).parameters
 
 
 @dataclass(frozen=True)
@@ -50,25 +55,31 @@ class OwnLeaders(Leaders):
     step. The rows of the workers in other processes are made up, and their weights are dropped.
 
     Attributes:
+        is_own: For each choice, whether it is the user's.
         given_steps: For each choice, the step if it takes one. Steps are equal where these are.
-        last: The neighbourhood, losses and result of the last call, so that a choice runs only once in a step.
+        last: The neighbourhood, step, losses and result of the last call, so that a choice runs only once in a step.
     """
 
+    is_own: tuple[bool, ...]
     given_steps: tuple[int | None, ...]
     seed: int
-    t: int = field(compare=False)
     last: list[Any] = field(default_factory=list, compare=False, repr=False)
 
     def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
-        if not (self.last and self.last[0] is hood and self.last[1].allclose(losses, rtol=0, atol=0, equal_nan=True)):
-            selections = []
-            for index, choice in enumerate((self.by_loss, self.by_degree)):
-                select = partial(self._select, index, hood, losses.double().cpu(), W.cpu(), candidates)
-                if len(hood.workers) < hood.n and self.t < CHECKED_STEPS:
-                    _check_rows_are_independent(choice, select)
-                selections.append(select(choice).to(W.device))
-            self.last[:] = hood, losses.clone(), selections
-        return tuple(self.last[2])
+        is_repeated = self.last[:2] == [hood, hood.step] and self.last[2].allclose(losses, 0, 0, equal_nan=True)
+        if not is_repeated:
+            selections = [self._selection(index, hood, losses, W, candidates) for index in range(len(CHOICES))]
+            self.last[:] = hood, hood.step, losses.clone(), selections
+        return tuple(self.last[3])
+
+    def _selection(self, index: int, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> "Tensor":
+        choice = (self.by_loss, self.by_degree)[index]
+        if not self.is_own[index]:
+            return hood.flatten(choice(hood.table(losses, W, candidates)))
+        select = partial(self._select, index, hood, losses.double().cpu(), W.cpu(), candidates)
+        if len(hood.workers) < hood.n and hood.step < CHECKED_STEPS:
+            _check_rows_are_independent(choice, select)
+        return select(choice).to(W.device)
 
     def _select(
         self,
@@ -87,16 +98,18 @@ class OwnLeaders(Leaders):
         table = whole.table(all_losses, whole.itself.double().masked_scatter(is_hosted, W.double()), candidates)
         # A worker without a candidate becomes its own, since a softmax over none would be NaN.
         has_none = ~table.is_candidate.any(dim=1)
-        table.losses[has_none, 0], table.degrees[has_none, 0], table.is_candidate[has_none, 0] = 0.0, 0.0, True
+        if has_none.any():
+            table.losses[has_none, 0], table.degrees[has_none, 0], table.is_candidate[has_none, 0] = 0.0, 0.0, True
         with torch.random.fork_rng(devices=[]):
-            torch.default_generator.manual_seed(torch_seed("own leaders", self.seed, index, self.t))
-            weights = choice(table) if self.given_steps[index] is None else choice(table, t=self.t)
-        return self._checked(choice, weights, whole, hood.workers)[is_hosted]
+            torch.default_generator.manual_seed(torch_seed("own leaders", self.seed, index, hood.step))
+            weights = choice(table) if (t := self.given_steps[index]) is None else choice(table, t=t)
+        return self._checked(choice, weights, hood)[is_hosted]
 
-    def _checked(self, choice: Choice, weights: Any, whole: "Neighbourhood", workers: tuple[int, ...]) -> "Tensor":
-        """Return the weights as entries (E,). Raises ConfigError unless those of ``workers`` are a selection."""
+    def _checked(self, choice: Choice, weights: Any, hood: "Neighbourhood") -> "Tensor":
+        """Return the weights as entries (E,). Raises ConfigError unless those of the hosted workers are a selection."""
         import torch
 
+        whole = hood.whole
         shape = tuple(whole.is_padding.shape)
         if not isinstance(weights, torch.Tensor) or weights.shape != shape:
             found = f"shape {tuple(weights.shape)}" if isinstance(weights, torch.Tensor) else type(weights).__name__
@@ -110,9 +123,9 @@ class OwnLeaders(Leaders):
             (whole.is_padding & (weights != 0), "for neighbours that it lacks", "multiply by table.is_candidate"),
             ((weights.sum(dim=1, keepdim=True) - 1).abs() > 1e-6, "that do not sum to one", "normalise over dim=1"),
         ):
-            if wrong := set(is_wrong.any(dim=1).nonzero()[:, 0].tolist()).intersection(workers):
+            if wrong := set(is_wrong.nonzero()[:, 0].tolist()).intersection(hood.workers):
                 raise ConfigError(
-                    f"at step {self.t}, {_name_of(choice)} gave worker {min(wrong)} weights {problem}; {remedy}"
+                    f"at step {hood.step}, {_name_of(choice)} gave worker {min(wrong)} weights {problem}; {remedy}"
                 )
         return whole.flatten(weights)
 

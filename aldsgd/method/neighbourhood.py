@@ -57,6 +57,9 @@ class Neighbourhood:
         ConfigError: links of other workers than 0..n-1, or that do not fit their kind.
     """
 
+    #: The step in which it is being used. A user's random choice of leaders follows from it.
+    step = 0
+
     def __init__(self, n: int, links: Links, workers: Sequence[int], device="cpu"):
         links.check(n)
         rounds = links.rounds

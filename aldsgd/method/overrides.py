@@ -73,7 +73,7 @@ def preset_attributes(method: Any, arguments: dict[str, Any]) -> dict[str, Any]:
 
 def check_nothing_is_ignored(method: Any) -> None:
     """Raise ConfigError if a variant has an attribute or an argument that training would not use."""
-    kind = type(method)
+    kind: type = type(method)
     selection = method.parts.get("selection", "argmin")
     if selection != "argmin" and is_overridden(method, "loss_leader"):
         raise ConfigError(f"{kind.__name__} has its own loss_leader, so selection={selection!r} would have no effect")

@@ -34,7 +34,8 @@ def further_record(config: Any) -> dict[str, Any]:
 def _probe(config: Any, options: Any) -> tuple[dict[str, Any], str]:
     fields = tuple((name, getattr(config, name)) for name in _FIELDS)
     pairs = tuple((name, tuples(value)) for name, value in options.items())
-    return _build(type(config), fields, pairs, config.parts[0][0].options, opened_files.command_number())
+    kind: type = type(config)
+    return _build(kind, fields, pairs, config.parts[0][0].options, opened_files.command_number())
 
 
 @lru_cache(maxsize=1024)

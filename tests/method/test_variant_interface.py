@@ -7,6 +7,7 @@ import torch
 from aldsgd import ALDSGD, DPSGD, ConfigError
 from aldsgd.graphs import line, paper_graph
 from aldsgd.method import leader_variants
+from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.defaults import set_run_seed
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.network.one_process import LocalNetwork
@@ -41,6 +42,7 @@ def rows_on(workers, method, t=0):
     """Return the entries of C that a process computes if it hosts these workers."""
     exchange = method.step(t).after[0]
     hood = Neighbourhood(8, exchange.links, workers)
+    hood.step = t
     return exchange.rule.rows(hood, torch.tensor(LOSSES)[hood.col], 0.1)
 
 
@@ -101,6 +103,12 @@ def test_a_random_choice_follows_from_the_seed_and_the_step_in_any_process():
         assert torch.equal(torch.cat([rows_on(range(3), method, t), rows_on(range(3, 8), method, t)]), draw)
     set_run_seed(method, 1)
     assert not torch.equal(rows_on(range(8), method), draws[0])
+
+
+def test_a_wrapper_does_not_freeze_a_random_choice():
+    wrapped = Wrapper(with_leader(sampled))
+    for t in range(3):
+        np.testing.assert_array_equal(matrix_of(wrapped, t=t), matrix_of(with_leader(sampled), t=t))
 
 
 def test_a_choice_that_combines_rows_is_rejected_only_in_several_processes():
