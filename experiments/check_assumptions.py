@@ -40,7 +40,9 @@ from aldsgd.graphs import KNOWN, SCHEDULES
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import Check, check_assumptions
-from aldsgd.theory.setting import LEADER_FIELDS, MOST_WORKERS, Setting, defaults_of_aldsgd
+from aldsgd.theory.check_options import LEADER_FIELDS, defaults_of_aldsgd
+from aldsgd.theory.sequence import MOST_WORKERS
+from aldsgd.theory.setting import Setting
 from experiments.cli.checker_inputs import (
     add_network_options,
     estimate_from_network,
@@ -124,7 +126,7 @@ def build_parser() -> Parser:
         metavar="NAME=VALUE",
         help="an option of that method, such as tau=4; may be repeated",
     )
-    add("--period", type=int, metavar="N", help="steps after which the schedule repeats (default: detected)")
+    add("--period", type=int, metavar="N", help="steps after which --matrix or --probe repeats (default: detected)")
     add("--zero-below", type=float, metavar="X", help="smaller weights are not edges (default: detected)")
     add("--exact-weights", action="store_true", help="check the weights as they are, without correcting rounded ones")
 
@@ -144,7 +146,7 @@ def build_parser() -> Parser:
         "--rotation",
         choices=("uniform", "released"),
         help="order of the rotating graphs: A, B, C, A, ... or the order in the authors' code "
-        "(default: released for the authors' schedule, otherwise uniform)",
+        "(default: uniform, as in training)",
     )
 
     add = parser.add_argument_group("base algorithm").add_argument
@@ -186,8 +188,8 @@ def build_parser() -> Parser:
         "--steps",
         type=int,
         metavar="K",
-        help=f"number of steps (default: {Setting.steps}, 200 epochs); with --probe, the number of steps to record "
-        "(default: 256)",
+        help=f"number of steps of the run, all of which are judged (default: {Setting.steps}, 200 epochs); with "
+        "--probe, the number of steps to record (default: 256)",
     )
 
     add_network_options(parser)
@@ -263,8 +265,8 @@ def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, w
     if not setting.has_matrices:
         print("No figure was drawn, because no mixing matrix describes the code.", file=sys.stderr)
         return
-    has_map = checks["weight_range"].method != "none" or not setting.has_leaders
-    if has_map and (with_leaders or (setting.sequence is None and setting.method is None)):
+    has_map = checks["weight_range"].method != "none" or not setting.is_judged_by_c
+    if has_map and (with_leaders or (setting.has_modelled_base and setting.method is None)):
         path = save_figure(plot_rate_map(setting, checks), path, default="contraction_rate.png")
     else:
         from figures.paper.graph import plot_groups  # which imports matplotlib
@@ -303,10 +305,9 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if network:
         constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
-    setting = setting.as_trained
-    with_leaders = full or bool(network) or _asks_about_leaders(options) or setting.has_leaders
+    with_leaders = full or bool(network) or _asks_about_leaders(options) or setting.is_judged_by_c
     summary_only = output_format == "table" and not with_leaders and (sys.stdout.isatty() or probe is not None)
-    leaders = not summary_only or (figure is not None and setting.sequence is None)
+    leaders = not summary_only or (figure is not None and setting.has_modelled_base)
     if report is not None and not with_leaders and figure is None:
         leaders = summary_only = False  # a report is about the method, and not about AL-DSGD on top of it
     checks = check_assumptions(setting, leaders=leaders)

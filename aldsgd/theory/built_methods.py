@@ -1,5 +1,6 @@
 """Build the method that is checked, in the way that training builds it. This module does not import torch."""
 
+import math
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -14,7 +15,7 @@ from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Exchange, Given, Gossip, Step
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.mixing import EPOCHS, PERIODIC_EPOCH, STEPS_PER_EPOCH, GossipStep
+from aldsgd.theory.mixing import STEPS_PER_EPOCH, GossipStep
 from aldsgd.tracking.users_modules import of_the_user
 
 
@@ -26,7 +27,7 @@ class _GivenGraphs(catalogue.Setting):
 
     @property
     def topologies(self) -> tuple[Topology, ...]:  # type: ignore[override]
-        return self.loaded or super().topologies
+        return self.loaded if self.graph is None else super().topologies  # a method may name a graph of its own
 
 
 def options_of(name: str, options: Mapping[str, Any]) -> set[str]:
@@ -39,15 +40,15 @@ def build_method(
     options: Mapping[str, Any],
     *,
     workers: int,
+    steps: int,
     graphs: tuple[Topology, ...] = (),
     schedule: str | None = None,
     rotation: str = "uniform",
     core: Algorithm | None = None,
-    is_base: bool = False,
 ) -> Algorithm:
     """Build a method by its name, or as module:Class, on graphs, on a named schedule or on a ``core``.
 
-    A method with leaders, and one that ``is_base``, gets epochs of ``PERIODIC_EPOCH`` steps.
+    Its run has so many ``steps``, in epochs as long as the paper's, and a constant learning rate.
     """
     known = options_of(name, options)
     if unknown := sorted(set(options) - known):
@@ -55,8 +56,8 @@ def build_method(
     setting = _GivenGraphs(
         workers=workers,
         seed=0,
-        steps_per_epoch=PERIODIC_EPOCH if is_base or "c1" in known else STEPS_PER_EPOCH,
-        epochs=EPOCHS,
+        steps_per_epoch=STEPS_PER_EPOCH,
+        epochs=math.ceil(steps / STEPS_PER_EPOCH),
         graph=schedule,
         loaded=graphs,
         graph_order=rotation,

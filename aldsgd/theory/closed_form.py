@@ -9,39 +9,38 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Step
-from aldsgd.theory.mixing import LATE_STEP, GossipStep, distinct
+from aldsgd.theory.method_matrices import Reading
+from aldsgd.theory.mixing import GossipStep, distinct
 from aldsgd.theory.orders import CORE, Leading
-from aldsgd.theory.running_step import Draw, RunningStep, are_equal, declared_obstacle, read_steps
+from aldsgd.theory.running_step import Draw, are_equal
+from aldsgd.theory.samples import looks_independent
 
-#: So many steps are read at the start of a run, late in it, and at random times in between.
-READ_STEPS = 384
 #: The least number of steps that are run if there are leaders, and the most in any case.
 LEAST_RUNS, MOST_RUNS = 96, 256
 
 
-def matches_closed_form(method: Algorithm, schedule: Sequence[GossipStep], leading: Leading, lr: float) -> bool:
-    """Return whether the method's steps have the matrices of this schedule with these leaders, for random losses."""
-    rng, period = np.random.default_rng(0), len(schedule)
-    between = rng.integers(LATE_STEP, size=READ_STEPS).tolist()
-    times = [*range(READ_STEPS), *range(LATE_STEP, LATE_STEP + READ_STEPS), *between]
-    steps = dict(zip(times, read_steps(method, times), strict=True))
-    if method.state or declared_obstacle(method, steps.values()) or not _has_probabilities(schedule, steps):
+def matches_closed_form(reading: Reading, schedule: Sequence[GossipStep], leading: Leading) -> bool:
+    """Return whether the whole run has the matrices of this schedule with these leaders, for random scores."""
+    method, found, period = reading.method, reading.behaviour, len(schedule)
+    if found.obstacle or found.copies or found.weight or method.centres or len(reading.timeline.phases) > 1:
         return False
-    different = list({(step, schedule[t % period]): t for t, step in steps.items()}.values())
+    (phase,), ids, rng = reading.timeline.phases, reading.timeline.ids, np.random.default_rng(0)
+    is_random = any(form.is_random for form in schedule)
+    if not (phase.rhythm and _has_probabilities(reading, schedule) if is_random else phase.period):
+        return False
+    different = list({(kind, schedule[t % period]): t for t, kind in enumerate(ids)}.values())
     chosen = rng.permutation(different)[:MOST_RUNS].tolist()
-    if any(step.losses for step in steps.values()):
-        chosen += rng.choice(times, max(LEAST_RUNS - len(chosen), 0)).tolist()
-    run = RunningStep(method, lr)
+    if reading.has_leaders:
+        chosen += rng.integers(len(ids), size=max(LEAST_RUNS - len(chosen), 0)).tolist()
+    run = reading.runner()
     for t in chosen:
         form, draw = schedule[t % period], Draw.random(method.n, rng)
-        outcome = form.outcome(_active_matchings(form, steps[t]), draw.losses)
+        outcome = form.outcome(_active_matchings(form, reading.step(t)), draw.losses)
         (expected,) = leading.mixing_matrices(form, outcome)
         (averaging,) = Leading(leading.weights).mixing_matrices(form, outcome) if leading != CORE else (expected,)
-        models = rng.standard_normal(expected.shape)
-        response = run(t, draw, models)
-        if not (are_equal(response.of_models, expected @ models) and are_equal(response.of_gradients, averaging)):
+        response = run(t, draw)
+        if not (are_equal(response.of_models, expected) and are_equal(response.of_gradients, averaging)):
             return False
     return True
 
@@ -52,13 +51,19 @@ def _active_matchings(form: GossipStep, step: Step) -> list[bool]:
     return [matching in getattr(step.links, "matchings", ()) for matching in form.graph.matchings]
 
 
-def _has_probabilities(schedule: Sequence[GossipStep], steps: dict[int, Step]) -> bool:
-    """Return whether each random matching is active as often as the closed form says, within five standard errors."""
+def _has_probabilities(reading: Reading, schedule: Sequence[GossipStep]) -> bool:
+    """Return whether the matchings are active independently and as often as the closed form says."""
+    steps, period = reading.declared, len(schedule)
+    ids = np.array(steps.ids)
+    width = max(len(form.probabilities) for form in schedule)
+    activations = np.zeros((len(ids), width))
     for form in distinct(schedule):
-        if form.is_random:
-            active = [_active_matchings(form, step) for t, step in steps.items() if schedule[t % len(schedule)] is form]
-            p = np.array(form.probabilities)
-            allowed = 5 * np.sqrt(p * (1 - p)) * math.sqrt(len(active)) + 2
-            if (np.abs(np.sum(active, axis=0) - p * len(active)) > allowed).any():
-                return False
-    return True
+        times = np.flatnonzero(np.resize([each is form for each in schedule], len(ids)))
+        active = np.array([_active_matchings(form, step) for step in steps.kinds], dtype=float)[ids[times]]
+        activations[times, : active.shape[1]] = active
+        p = np.array(form.probabilities)
+        together = np.outer(p, p) + np.diag(p - p * p)  # the probability that two matchings are both active
+        allowed = 5 * np.sqrt(together * (1 - together)) * math.sqrt(len(times)) + 4
+        if (np.abs(active.T @ active - together * len(times)) > allowed).any():
+            return False
+    return looks_independent(activations, period if 8 * period <= len(ids) else 1)

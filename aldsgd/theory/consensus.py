@@ -4,8 +4,8 @@ All functions take one period as an array (T, n, n) whose rows sum to 1. Factors
 """
 
 import math
-from collections.abc import Sequence
-from itertools import cycle, islice, takewhile
+from collections.abc import Callable, Iterator, Sequence
+from itertools import cycle, islice
 
 import numpy as np
 
@@ -43,50 +43,47 @@ def contraction_rate(matrices: np.ndarray) -> float:
     return 0.0 if steps_to_exact_consensus(matrices) else rate
 
 
-def sampled_rate(matrices: np.ndarray) -> float:
-    """Estimate r from a sample of a random schedule, by the mean distance over all windows of the sample.
+def one_step_factor(means: np.ndarray, deviations: Sequence[np.ndarray] = ()) -> float:
+    """Return rho, the largest factor by which one step multiplies the expected consensus distance.
 
-    The product of the whole sample would describe one lucky run: random matchings average exactly sooner or later.
+    It is ||E[W^T (I - J) W]||, which equals ||E[W^T W] - J|| only if the columns of W sum to 1. The arguments are
+    those of ``block_factors``.
     """
-    block, steps = disagreement_part(matrices), 1
-    distances = [float(block.shape[1]), float(np.square(block).sum(axis=(1, 2)).mean())]
-    # Windows double until little disagreement is left, because rare runs dominate the mean from then on.
-    while distances[-1] > 0.1 and steps < 2**40:
-        block, steps = np.roll(block, -steps % len(block), axis=0) @ block, 2 * steps
-        distances.append(float(np.square(block).sum(axis=(1, 2)).mean()))
-    return (distances[-1] / distances[-2]) ** (1 / max(steps // 2, 1))
+    parts = disagreement_part(means)
+    moments = parts.mT @ parts
+    for t, terms in enumerate(map(disagreement_part, deviations)):
+        moments[t] += np.tensordot(terms, terms, ((0, 1), (0, 1)))
+    return max(float(np.linalg.eigvalsh(moments)[:, -1].max()), 0.0)
 
 
-def shortest_contracting_window(
-    matrices: np.ndarray, deviations: Sequence[np.ndarray] = (), *, is_sample: bool = False
-) -> tuple[int, float]:
-    """Find the smallest tau for which each block of steps k tau, ..., (k + 1) tau - 1 contracts.
+def block_factors(
+    means: np.ndarray, deviations: Sequence[np.ndarray] = (), starts: Callable[[int], np.ndarray] | None = None
+) -> Iterator[float]:
+    """For tau = 1, 2, ..., yield the largest factor q of a block of steps k tau, ..., (k + 1) tau - 1.
+
+    The factor is infinite if a block does not contract. The search ends after ``SEARCH_BUDGET``.
 
     Args:
-        matrices: the matrices of the steps, or their expectations if they are random.
+        means: the matrices of the steps, or their expectations if they are random and independent of each other.
         deviations: for random steps, each step's matrices D_j (m, n, n), where W = E[W] + sum_j z_j D_j and the z_j
             are uncorrelated with mean 0 and variance 1. The factor then refers to the expected distance.
-        is_sample: whether the matrices are a sample of a random schedule. All starts are then averaged.
-
-    Returns:
-        tau, and the largest factor by which a block multiplies the consensus distance. If the search finds none, the
-        largest tau that it tried and an infinite factor.
+        starts: tau -> the positions in ``means`` at which blocks start. By default, the matrices are one period.
     """
-    parts, noise = disagreement_part(matrices), [disagreement_part(step) for step in deviations]
+    parts, noise = disagreement_part(means), [disagreement_part(step) for step in deviations]
     period, size = parts.shape[:2]
-    longest = min((size + 64) * period, max(int(SEARCH_BUDGET / (period * max(size, 16) ** 3)), 16))
+    work = (period + sum(map(len, noise))) * max(size, 16) ** 3
     moments = np.broadcast_to(np.eye(size), parts.shape)  # E[P^T P] for the product P of tau steps from each start
-    for tau in range(1, longest + 1):
+    for tau in range(1, min((size + 64) * period, max(int(SEARCH_BUDGET / work), 16)) + 1):
         later = np.roll(moments, -1, axis=0)
-        moments = parts.transpose(0, 2, 1) @ later @ parts
+        moments = parts.mT @ later @ parts
         for t, terms in enumerate(noise):
-            moments[t] += (terms.transpose(0, 2, 1) @ later[t] @ terms).sum(axis=0)
+            moments[t] += (terms.mT @ later[t] @ terms).sum(axis=0)
         if np.abs(moments).max() > 1e100:
-            break
-        blocks = moments.mean(axis=0, keepdims=True) if is_sample else moments[:: math.gcd(tau, period)]
-        largest_first = np.argsort(-np.trace(blocks, axis1=1, axis2=2))
-        factors = (float(np.linalg.eigvalsh(blocks[k])[-1]) for k in largest_first)
-        contracting = list(takewhile(lambda factor: factor < BELOW_ONE, factors))
-        if len(contracting) == len(blocks):
-            return tau, max(0.0, *contracting)
-    return tau, math.inf
+            return
+        blocks = moments[:: math.gcd(tau, period)] if starts is None else moments[starts(tau)]
+        if not len(blocks):
+            return
+        factor = np.linalg.eigvalsh(blocks[np.trace(blocks, axis1=1, axis2=2).argmax()])[-1]  # often enough to fail
+        if factor < BELOW_ONE and len(blocks) > 1:
+            factor = np.linalg.eigvalsh(blocks)[:, -1].max()
+        yield math.inf if factor >= BELOW_ONE else 0.0 if factor < 1e-24 else float(factor)

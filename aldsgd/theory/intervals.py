@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Sequence
+from functools import reduce
 
 import numpy as np
 from scipy.sparse.linalg import ArpackNoConvergence, LinearOperator, eigs
@@ -15,6 +16,8 @@ LEVEL = 0.99
 BATCHES = 8
 #: Up to this size, the map of the second moments is written out as a matrix.
 _LARGEST_DENSE = 15
+#: A product of more steps could leave the range of floats.
+_LONGEST_BLOCK = 16
 
 
 def interval_from_batches(estimate: float, batches: Sequence[float]) -> tuple[float, float]:
@@ -30,8 +33,9 @@ def interval_from_batches(estimate: float, batches: Sequence[float]) -> tuple[fl
 
 
 def rate_interval(choices: Sequence[np.ndarray], period: Sequence[int]) -> tuple[float, float]:
-    """Return an interval for r, if each of the ``choices`` is an independent sample of a step's matrices."""
-    batches = [rate_of_choices([matrices[k::BATCHES] for matrices in choices], period) for k in range(BATCHES)]
+    """Return an interval for r, if each of the ``choices`` is a fixed matrix or an independent sample."""
+    parts = ([each if len(each) == 1 else each[k::BATCHES] for each in choices] for k in range(BATCHES))
+    batches = [rate_of_choices(part, period) for part in parts]
     return interval_from_batches(rate_of_choices(choices, period), batches)
 
 
@@ -43,10 +47,25 @@ def rate_of_choices(choices: Sequence[np.ndarray], period: Sequence[int]) -> flo
     parts = [disagreement_part(matrices) for matrices in choices]
     if all(len(part) == 1 for part in parts):
         return mean_square_radius([parts[k][0] for k in reversed(period)]) ** 2
+    parts, blocks = merge_fixed_steps(parts, period)
     if parts[0].shape[1] <= _LARGEST_DENSE:
         maps = [operator(np.tensordot(part, part, (0, 0)) / len(part)) for part in parts]
-        return mean_square_radius([maps[k] for k in period])
-    return _iterated_rate([parts[k] for k in period])
+        rate = mean_square_radius([maps[k] for k in blocks])
+    else:
+        rate = _iterated_rate([parts[k] for k in blocks])
+    return rate ** (len(blocks) / len(period))
+
+
+def merge_fixed_steps(choices: Sequence[np.ndarray], period: Sequence[int]) -> tuple[list[np.ndarray], list[int]]:
+    """Return the same arguments for blocks of steps, each with at most one step that has several choices."""
+    blocks: list[tuple[int, ...]] = [()]
+    for k in period:
+        if len(blocks[-1]) == _LONGEST_BLOCK or len(choices[k]) > 1 and any(len(choices[j]) > 1 for j in blocks[-1]):
+            blocks.append(())
+        blocks[-1] += (k,)
+    places = {block: place for place, block in enumerate(dict.fromkeys(blocks))}
+    products = [reduce(np.matmul, [choices[k] for k in reversed(block)]) for block in places]
+    return products, [places[block] for block in blocks]
 
 
 def _iterated_rate(steps: Sequence[np.ndarray]) -> float:

@@ -1,92 +1,146 @@
-"""Derive the mixing matrices of a synchronous method whose weights do not depend on the losses."""
+"""Read the matrices of a synchronous method off the code that trains, over a whole run. Every verdict starts here."""
 
-from collections.abc import Callable, Iterator
-from functools import partial
-from itertools import count
+import hashlib
+from collections.abc import Hashable
+from functools import cached_property
 
 import numpy as np
-import torch
 
-from aldsgd.method.algorithm import Algorithm, is_plain, names_of
-from aldsgd.method.checks import check_step, checked
-from aldsgd.method.neighbourhood import Neighbourhood
-from aldsgd.method.step import Exchange, Step
-from aldsgd.support.errors import ConfigError
-from aldsgd.theory.gossip import BareStepper
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs.groups import Groups
+from aldsgd.method.algorithm import Algorithm, names_of, nested
+from aldsgd.method.checks import check_step
+from aldsgd.method.contact import groups_of
+from aldsgd.method.step import Step
+from aldsgd.theory.behaviour import Behaviour, observe
+from aldsgd.theory.led_matrices import LedPhase, collect_matrices
 from aldsgd.theory.recordings import MixingSequence
-from aldsgd.theory.running_step import declared_obstacle
-from aldsgd.theory.sequence import sample_steps
+from aldsgd.theory.running_step import Draw, RunningStep
+from aldsgd.theory.sequence import sequence_of_phase
+from aldsgd.theory.timeline import Phase, Timeline, read_timeline
 from aldsgd.tracking.users_modules import of_the_user
-from aldsgd.training.settings import Settings
+
+#: So many first steps are watched, without and with a state. A state may act only once in a while.
+WATCHED_STEPS = 16, 128
+#: So many kinds of steps are watched in each phase.
+WATCHED_KINDS = 32
+#: The limit on the entries of all matrices that are watched.
+MOST_WATCHED_ENTRIES = 2**22
+#: Running a step takes about as long as reading one with so long a text.
+_SIZE_OF_A_RUN = 1024
 
 
-class _NoMatrices(ConfigError):
-    """A step of a method is no product with a matrix. The message says why."""
+class Reading:
+    """A method over the steps 0 to ``steps`` - 1, at a constant learning rate."""
+
+    def __init__(self, method: Algorithm, lr: float, steps: int) -> None:
+        self.method, self.lr, self.steps = method, lr, steps
+
+    def step(self, t: int) -> Step:
+        """Return the exchanges of step t. Raises ConfigError if training would reject them."""
+        with of_the_user(f"step {t} of {type(self.method).__name__} fails"):
+            step = self.method.step(t)
+            check_step(self.method, step)
+        return step
+
+    @cached_property
+    def declared(self) -> Timeline:
+        """The run according to ``method.step``, which is all that the update normally knows about the time."""
+
+        def form_of(step: Step) -> Hashable:
+            check_step(self.method, step)
+            return _without_random_parts(step)
+
+        with of_the_user(f"a step of {type(self.method).__name__} fails"):
+            return read_timeline(self.method.step, self.steps, form_of=form_of, size=self._size)
+
+    @cached_property
+    def _size(self) -> int:
+        return max(len(repr(step)) for step in {self.step(t) for t in range(min(self.steps, 8))}) + 256
+
+    @cached_property
+    def behaviour(self) -> Behaviour:
+        if self.method.asynchronous:
+            return Behaviour("it is asynchronous")
+        method, timeline = self.method, self.declared
+        room = max(MOST_WATCHED_ENTRIES // (method.n * (1 + len(method.state))) ** 2, 2)
+        times = set(range(min(WATCHED_STEPS[bool(method.state)], room, self.steps)))
+        for steps, period, _ in timeline.phases:
+            firsts = timeline.first_times(steps) or [steps[0]]
+            firsts = firsts[:: len(firsts) // min(WATCHED_KINDS, room) + 1]
+            # Each kind is watched again late in its phase.
+            times.update(firsts, (steps[-1] - (steps[-1] - t) % (period or 1) for t in firsts))
+        return observe(method, self.lr, {t: self.step(t) for t in sorted(times)}, self.steps)
+
+    def runner(self) -> RunningStep:
+        found = self.behaviour
+        return RunningStep(self.method, self.lr, found.copies, found.weight, found.remembers_scores)
+
+    @cached_property
+    def timeline(self) -> Timeline:
+        """The phases of the run. If the update looks at the time, every step has to be run to find them."""
+        if self.behaviour.obstacle or not self.behaviour.reads_time:
+            return self.declared
+        run, draw = self.runner(), Draw.random(self.method.n, np.random.default_rng(0))
+
+        def step_and_result(t: int) -> tuple[Step, bytes]:
+            result = np.hstack(run(t, draw)).round(10) + 0.0  # which turns -0.0 into 0.0
+            return self.step(t), hashlib.sha1(result.tobytes(), usedforsecurity=False).digest()
+
+        def form_of(pair: tuple[Step, bytes]) -> Hashable:
+            return _without_random_parts(pair[0]), pair[1]
+
+        size = max(self._size, _SIZE_OF_A_RUN + run.size**2)
+        return read_timeline(step_and_result, self.steps, form_of=form_of, size=size)
+
+    @cached_property
+    def has_leaders(self) -> bool:
+        """Whether the losses, or other scores of the workers, take part in the method's averaging."""
+        if self.method.asynchronous:
+            return False
+        if any(isinstance(inner, ALDSGD) for inner in nested(self.method)):
+            return True
+        return any(step.losses for step in self.declared.kinds) or self.behaviour.reacts_to_losses
+
+    @property
+    def obstacle_to_w(self) -> str:
+        """Why the steps of a method without leaders have no fixed matrices W (n, n); empty if they do."""
+        if self.behaviour.obstacle:
+            return self.behaviour.obstacle
+        if self.method.centres:
+            return "its averaging goes through a central model"
+        if self.behaviour.copies:
+            return "its averaging goes through stored copies of the models"
+        # If the update looks at the time, then steps that are declared alike may differ without being random.
+        is_random = self.behaviour.is_random and (not self.behaviour.reads_time or self._varies_with_the_seed())
+        return "its update draws its weights at random" if is_random else ""
+
+    def _varies_with_the_seed(self) -> bool:
+        run, losses = self.runner(), np.zeros(self.method.n)
+        times = (t for phase in self.timeline.phases for t in self.timeline.first_times(phase.steps)[:WATCHED_KINDS])
+        return not all(np.allclose(*(run(t, Draw(losses, seed)).of_models for seed in (0, 1))) for t in times)
+
+    @cached_property
+    def sequences(self) -> list[MixingSequence]:
+        """The matrices W of each phase, for a method without an ``obstacle_to_w``."""
+        run, draw = self.runner(), Draw.random(self.method.n, np.random.default_rng(0))
+        found = (
+            sequence_of_phase(self.timeline, phase, lambda t: run(t, draw).of_models) for phase in self.timeline.phases
+        )
+        return [sequence._replace(names=names_of(self.method)) for sequence in found]
+
+    @cached_property
+    def led_phases(self) -> list[LedPhase] | str:
+        """The matrices that random losses give in each phase, or the reason why there are none."""
+        return self.behaviour.obstacle or collect_matrices(self.runner(), self.timeline)
+
+    def declared_groups(self, phase: Phase) -> Groups:
+        """Return the groups of workers between which the steps of a phase send messages."""
+        steps = map(self.step, self.declared.first_times(phase.steps) or phase.steps[-WATCHED_KINDS:])
+        return groups_of(self.method.n, steps)
 
 
-def sequence_of_method(method: Algorithm, *, lr: float, period: int | None = None) -> MixingSequence | str:
-    """Return the matrices that average the method's models, or the reason why no such matrices exist."""
-    if method.asynchronous:
-        return "it is asynchronous"
-    try:
-        with of_the_user(f"a step of {type(method).__name__} fails"):
-            method = checked(method)
-            steps = (_step_matrix(method, method.step(t), lr) for t in count())
-            sequence = sample_steps(steps if is_plain(method) else _observed(method, steps, lr), period)
-    except _NoMatrices as reason:
-        return str(reason)
-    return sequence._replace(names=names_of(method))
-
-
-def _step_matrix(method: Algorithm, step: Step, lr: float) -> np.ndarray:
-    check_step(method, step)
-    if obstacle := declared_obstacle(method, [step]):
-        raise _NoMatrices(obstacle)
-    matrix = np.eye(method.n)
-    for exchange in step.exchanges:
-        if "x" in exchange.payload:
-            matrix = _exchange_matrix(exchange, method.n, lr) @ matrix
-    return matrix
-
-
-def _exchange_matrix(exchange: Exchange, n: int, lr: float) -> np.ndarray:
-    if exchange.rule is None:
-        return np.full((n, n), 1 / n)
-    hood, matrix = Neighbourhood(n, exchange.links, range(n)), np.zeros((n, n))
-    weights = exchange.rule.rows(hood, None, float(lr))
-    hood.check(weights, stochastic=False)
-    np.add.at(matrix, (hood.row.numpy(), hood.col.numpy()), weights.numpy())
-    return matrix
-
-
-def _without_gradients(method: Algorithm, models: np.ndarray, lr: float) -> Callable[[int], None]:
-    """Return a function that applies step t of the method to ``models`` in place, with zero gradients."""
-    rows = torch.from_numpy(models)
-    stepper = BareStepper(method, rows, Settings(lr=lr, weight_decay=0.0))
-    stepper.local.again = partial(torch.zeros_like, rows)
-
-    def take_step(t: int) -> None:
-        stepper(t, rows.new_zeros(method.n), torch.zeros_like(rows))
-        stepper.local.next()
-
-    return take_step
-
-
-def _observed(method: Algorithm, exchanged: Iterator[np.ndarray], lr: float) -> Iterator[np.ndarray]:
-    """Yield the matrices of a method with its own update rule, after checking that they explain a run of it.
-
-    A step's matrix is that of its exchanges, perhaps with push-sum, or else what the step makes of the identity.
-    """
-    models, probe = np.random.default_rng(0).standard_normal((method.n, 4)), np.eye(method.n)
-    step_models, step_probe = _without_gradients(method, models, lr), _without_gradients(method, probe, lr)
-    push_sum_weights, follows_exchanges = np.ones((method.n, 1)), True
-    for t, matrix in enumerate(exchanged):
-        before, probe[:] = models * push_sum_weights, np.eye(method.n)
-        step_models(t)
-        step_probe(t)
-        follows_exchanges &= np.allclose(models * (matrix @ push_sum_weights), matrix @ before)
-        if follows_exchanges:
-            push_sum_weights = matrix @ push_sum_weights
-        elif not np.allclose(models, probe @ before):
-            raise _NoMatrices("its update rule is not linear, or has a memory as a momentum does")
-        yield matrix if follows_exchanges else probe.copy()
+def _without_random_parts(step: Step) -> Hashable:
+    """Leave out what methods draw anew at each step: the edges, the active workers and random scores."""
+    exchanges = tuple((type(each.links), each.rule, each.payload) for each in step.exchanges)
+    return type(step), len(step.before), exchanges, step.losses, isinstance(step.judge, str) and step.judge

@@ -24,10 +24,6 @@ MOST_ENUMERATED = 8
 MOST_EDGE_SETS = 128
 #: Methods whose schedule depends on the length of the run are built for the paper's.
 EPOCHS, STEPS_PER_EPOCH = 200, 391
-#: An epoch of about the paper's length that the usual periods divide, so that a restart does not break the period.
-PERIODIC_EPOCH = 360
-#: The steps from here on stand for the long run.
-LATE_STEP = 192 * PERIODIC_EPOCH
 
 
 def closed_neighbourhoods(graph: Topology) -> np.ndarray:

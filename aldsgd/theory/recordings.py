@@ -4,7 +4,6 @@ A warm-up such as one initial all-reduce can hide a permanent split, so the firs
 """
 
 import hashlib
-import math
 from collections.abc import Iterable
 from itertools import pairwise
 from typing import Any, NamedTuple
@@ -13,14 +12,14 @@ import numpy as np
 
 from aldsgd.graphs.groups import Groups
 from aldsgd.support.errors import amount
+from aldsgd.theory.samples import drifts, looks_independent
 from aldsgd.theory.spectra import groups_of_matrices
+from aldsgd.theory.timeline import name_steps
 
 #: A split must last the first number of steps, and the second unless the separate groups form again and again.
 _SHORTEST_SPLIT, _LONG_SPLIT = 8, 32
 #: Steps without a period must form their groups this many times before anything is concluded from them.
 _FEWEST_BLOCKS = 3
-#: The first steps count as recurring if this many of them are found again.
-_OPENING_STEPS = 64
 
 
 class MixingSequence(NamedTuple):
@@ -31,13 +30,16 @@ class MixingSequence(NamedTuple):
         names: the workers' labels, if they have any.
         notes: a sentence for each assumption that was made.
         is_sample: whether the matrices are only a sample of a schedule that does not repeat.
-        drifts: whether that sample changes over time, so that it says nothing about the long run.
-        is_short: whether that sample is too short to count as independent random draws.
+        drifts: whether that sample changes over time.
+        is_independent: whether it passes for independent random draws.
+        rhythm: the number of steps after which the distribution of its steps repeats.
+        is_short: whether it is too short to test that.
         is_inconclusive: whether it is too short even to show which workers are connected.
         is_abridged: whether the period is too long to be stored, so that each of its matrices is given only once.
         may_be_recording: whether the matrices are a list of which nobody has said that it repeats.
         first_step: the number of the first matrix among the steps that were read.
         is_after_split: whether the steps before that one connect more workers.
+        steps: the phase of a run that the matrices stand for; None for a list or a recording.
     """
 
     matrices: np.ndarray
@@ -45,29 +47,28 @@ class MixingSequence(NamedTuple):
     notes: tuple[str, ...] = ()
     is_sample: bool = False
     drifts: bool = False
+    is_independent: bool = False
+    rhythm: int = 1
     is_short: bool = False
     is_inconclusive: bool = False
     is_abridged: bool = False
     may_be_recording: bool = False
     first_step: int = 0
     is_after_split: bool = False
+    steps: range | None = None
 
-    @property
-    def looks_independent(self) -> bool:
-        """Whether a sample may count as independent draws. Steps without an exchange suggest a fixed rhythm."""
-        if not self.is_sample or self.drifts or self.is_short:
-            return False
-        return bool((self.matrices != np.eye(self.matrices.shape[1])).any(axis=(1, 2)).all())
+
+def digest(matrix: np.ndarray, decimals: int = 12) -> bytes:
+    """Return a key that is the same for matrices with the same edges and equal decimals."""
+    used = matrix != 0
+    weights = matrix[used].round(decimals) + 0.0  # which turns -0.0 into 0.0
+    return hashlib.sha1(np.packbits(used).tobytes() + weights.tobytes(), usedforsecurity=False).digest()
 
 
 class Recording:
-    """The matrices of consecutive steps. Matrices with the same edges and equal ``decimals`` are stored once.
+    """The matrices of consecutive steps. Matrices with the same edges and equal ``decimals`` are stored once."""
 
-    ``capacity`` is the number of matrices that an excerpt may hold.
-    """
-
-    def __init__(self, matrices: Iterable[np.ndarray], *, decimals: int = 12, capacity: float = math.inf) -> None:
-        self.capacity = capacity
+    def __init__(self, matrices: Iterable[np.ndarray], *, decimals: int = 12) -> None:
         self.distinct: list[np.ndarray] = []
         self.ids: list[int] = []
         self._decimals = decimals
@@ -79,20 +80,16 @@ class Recording:
         return len(self.ids)
 
     def append(self, matrix: np.ndarray) -> None:
-        used = matrix != 0
-        weights = matrix[used].round(self._decimals) + 0.0  # which turns -0.0 into 0.0
-        key = hashlib.sha1(np.packbits(used).tobytes() + weights.tobytes(), usedforsecurity=False).digest()
+        key = digest(matrix, self._decimals)
         if key not in self._known:
             self._known[key] = len(self.distinct)
-            self.distinct.append(matrix.copy())  # a function may return the same array with new entries
+            self.distinct.append(matrix)
         self.ids.append(self._known[key])
 
     def excerpt(self, steps: range, *notes: str, **flags: Any) -> MixingSequence:
         """Return these steps as the sequence to check. ``flags`` are further attributes of it."""
-        ids = [self.ids[step] for step in steps]
-        is_abridged = len(ids) > self.capacity
-        matrices = np.array([self.distinct[index] for index in (dict.fromkeys(ids) if is_abridged else ids)])
-        return MixingSequence(matrices, notes=notes, is_abridged=is_abridged, first_step=steps.start, **flags)
+        matrices = np.array([self.distinct[self.ids[step]] for step in steps])
+        return MixingSequence(matrices, notes=notes, first_step=steps.start, **flags)
 
     def groups(self, steps: range) -> Groups:
         used = np.zeros(self.distinct[0].shape, dtype=bool)
@@ -104,11 +101,6 @@ class Recording:
         """Return the shortest period that the steps from ``start`` on show at least twice."""
         ids = np.array(self.ids[start:])
         return next((p for p in range(1, len(ids) // 2 + 1) if np.array_equal(ids[p:], ids[:-p])), None)
-
-    def suspected_period(self) -> int | None:
-        """Return a period that is too long to have been seen twice, if the last steps repeat the first ones."""
-        longer = range(len(self) // 2 + 1, len(self) - _OPENING_STEPS + 1)
-        return None if self.period() else next((p for p in longer if self.ids[p:] == self.ids[:-p]), None)
 
     def blocks(self, start: int = 0) -> list[range]:
         """Cut the steps from ``start`` on into the shortest blocks that each form the same groups as all of them do.
@@ -139,10 +131,6 @@ def _quarters(steps: range) -> list[range]:
     return [steps[start:end] for start, end in pairwise(ends)]
 
 
-def _named(steps: range) -> str:
-    return f"step {steps[0]}" if len(steps) == 1 else f"steps {steps[0]} to {steps[-1]}"
-
-
 def _late_split(recording: Recording, blocks: list[range]) -> range | None:
     """Return the last steps, if they keep workers apart for much longer than any earlier steps did."""
     rest = range(blocks[-1].stop, len(recording))
@@ -164,22 +152,22 @@ def judge_list(recording: Recording) -> MixingSequence:
     everything, if_period = range(length), f"If they are one period, add --period {length}."
     if rest := _late_split(recording, blocks):
         note = (
-            f"The {length} matrices are a recording that does not repeat, so its warm-up, {_named(range(rest.start))}, "
-            f"is left out. {if_period}"
+            f"The {length} matrices are a recording that does not repeat, so its warm-up, "
+            f"{name_steps(range(rest.start))}, is left out. {if_period}"
         )
         return recording.excerpt(rest, note, is_after_split=True)
     if _fades(recording):
         note = f"The {length} matrices are a recording whose weights shrink over time. {if_period}"
         return recording.excerpt(everything, note, is_sample=True, drifts=True)
     if length >= 3 * blocks[-1].stop and len(blocks) == 1:
-        note = f"The {length} matrices repeat. The groups that they form depend on {_named(blocks[0])}."
+        note = f"The {length} matrices repeat. The groups that they form depend on {name_steps(blocks[0])}."
         return recording.excerpt(everything, note)
     if length <= _SHORTEST_SPLIT or recording.period():
         return recording.excerpt(everything)
     apart = max(*(block[:-1] for block in blocks), range(blocks[-1].stop, length), key=len)
     if len(apart) >= _SHORTEST_SPLIT and 3 * len(apart) > length:  # as before one final all-reduce
         groups = recording.groups(apart).describe(most=16)
-        note = f"The {length} matrices repeat. As a recording, {_named(apart)} would leave {groups}."
+        note = f"The {length} matrices repeat. As a recording, {name_steps(apart)} would leave {groups}."
         return recording.excerpt(everything, note)
     note = f"The rates take the {length} matrices as one period. They show no shorter one."
     return recording.excerpt(everything, note)
@@ -190,36 +178,28 @@ def judge_long_read(recording: Recording) -> MixingSequence:
     if periodic := _find_period(recording):
         return recording.excerpt(*periodic)
     steps = range(len(recording) // 2, len(recording))
-    notes = [f"No period was found, so the results describe {_named(steps)}."]
-    early, *_, late = recording.movement_by_quarter(steps)
-    if max(early, late) > 1.5 * min(early, late):
-        notes.append(f"The weights {'shrink' if late < early else 'grow'} over these steps.")
-    if recording.groups(steps).connected:
-        for quarter in reversed(_quarters(steps)):
-            if not (groups := recording.groups(quarter)).connected:
-                notes.append(f"Steps {quarter[0]} to {quarter[-1]} leave {groups.describe(most=16)}.")
-                break
-    return recording.excerpt(steps, " ".join(notes), is_sample=True, drifts=len(notes) > 1)
+    note = f"No period was found, so the results describe {name_steps(steps)}."
+    sample = recording.excerpt(steps, is_sample=True)
+    if drifts(sample.matrices):
+        return sample._replace(notes=(f"{note} Their weights change over time.",), drifts=True)
+    return sample._replace(notes=(note,), is_independent=looks_independent(sample.matrices))
 
 
-def judge_short_read(recording: Recording, *, is_cut_short: bool = False) -> MixingSequence:
-    """Choose the steps of an endless schedule of which few were read.
-
-    ``is_cut_short`` says that the limit on memory ended the reading, and not a number of steps that the user chose.
-    """
+def judge_short_read(recording: Recording) -> MixingSequence:
+    """Choose the steps of an endless schedule of which few were read."""
     everything, blocks = range(len(recording)), recording.blocks()
     groups, periodic = recording.groups(everything), _find_period(recording)
-    may_connect_later = not groups.connected and (is_cut_short or len(recording) < _SHORTEST_SPLIT)
+    may_connect_later = not groups.connected and len(recording) < _SHORTEST_SPLIT
     if periodic and recording.groups(periodic[0]) == groups and not may_connect_later:
         return recording.excerpt(*periodic)
     if rest := _late_split(recording, blocks):
-        note = f"The warm-up, {_named(range(rest.start))}, does not recur in later steps, and is left out."
+        note = f"The warm-up, {name_steps(range(rest.start))}, does not recur in later steps, and is left out."
         return recording.excerpt(rest, note, is_sample=True, is_short=True, is_after_split=True)
     if len(blocks) < _FEWEST_BLOCKS or may_connect_later:
         note = f"The reading ended after {amount(len(recording), 'step')}, which is too early to see the long run."
         return recording.excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
     fades = _fades(recording)
-    note = f"No period was found, so the results describe {_named(everything)}."
+    note = f"No period was found, so the results describe {name_steps(everything)}."
     note += " The weights shrink over these steps." if fades else ""
     return recording.excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
 

@@ -1,22 +1,25 @@
-"""Read the matrices of one step off the code that trains, and find out whether matrices describe that code at all.
+"""Read the matrices of one step off the code that trains.
 
-A linear step is X <- M X - eta N G. Running it on X = [I, 0] and G = [0, diag(g)] gives both M and N. For AL-DSGD,
-M = C B and N = C. The workers' losses are independent and uniform on [0, 1], and so is any other score for the leaders.
+A linear step is Z <- M Z - eta N G. The rows of Z are the workers' models, then any central models, and then the
+copies of models that the method stores, such as LSGD's last leader. Running the step on Z = [I, 0] and
+G = [0, diag(g)] gives both M and N. For AL-DSGD, Z = X, M = C B and N = C. The workers' losses are independent and
+uniform on [0, 1].
 """
 
-from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple
 
 import numpy as np
 import torch
+from torch import Tensor
 
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.checks import check_step
-from aldsgd.method.step import Step
-from aldsgd.theory.gossip import BareStepper
+from aldsgd.method.iteration import State, advance, started
+from aldsgd.method.neighbourhood import Neighbourhood
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.tracking.users_modules import of_the_user
 from aldsgd.training.settings import Settings
+from aldsgd.workers.optimizer import LocalRule
 
 
 class Draw(NamedTuple):
@@ -31,89 +34,109 @@ class Draw(NamedTuple):
 
 
 class Response(NamedTuple):
-    """What a step makes of the models, M X (n, n), and the matrix N (n, n) that it applies to the gradients."""
+    """What a step makes of the models, M Z, and the matrix N that it applies to the gradients."""
 
     of_models: np.ndarray
     of_gradients: np.ndarray
 
 
+class _WatchedState(State):
+    """A state that notes whether ``update`` reads the number of the step."""
+
+    reads_time = False
+
+    @property
+    def t(self) -> int:
+        self.reads_time = True
+        return self._t
+
+    @t.setter
+    def t(self, value: int) -> None:
+        self._t = value
+
+
+class _ScoredNetwork(LocalNetwork):
+    """A network that notes the scores which choose the leaders, and can send others in their place."""
+
+    sent: Tensor | None = None
+    replacement: Tensor | None = None
+
+    def all_losses(self, losses: Tensor) -> Tensor:
+        self.sent = losses.clone()
+        return losses if self.replacement is None else self.replacement
+
+    def exchange_losses(self, losses: Tensor, hood: Neighbourhood) -> Tensor:
+        return super().exchange_losses(self.all_losses(losses), hood)
+
+
 class RunningStep:
-    """The step of a method, as training takes it. The method's state is kept from one call to the next."""
+    """The step of a method, as training takes it.
 
-    def __init__(self, method: Algorithm, lr: float) -> None:
+    Args:
+        copies: The tensors of the method's state that are rows of Z.
+        weight: For push-sum, the name of the weights w. The rows of Z are then the models times w.
+        replaces_scores: Whether the losses choose the leaders in place of a score from the method's state.
+    """
+
+    def __init__(
+        self,
+        method: Algorithm,
+        lr: float,
+        copies: tuple[str, ...] = (),
+        weight: str = "",
+        replaces_scores: bool = False,
+    ) -> None:
         self.method, self.n, self.lr = method, method.n, lr
-        self._rows = np.eye(self.n, 2 * self.n)
-        self._stepper = BareStepper(method, torch.from_numpy(self._rows), Settings(lr=float(lr), weight_decay=0.0))
-        self._stepper.local.again = partial(torch.zeros, self._rows.shape, dtype=torch.float64)
+        self.weight, self.replaces_scores = weight, replaces_scores
+        self.size = (method.n + method.centres) * (1 + len(copies))
+        x = torch.eye(method.n + method.centres, self.size + method.n, dtype=torch.float64)
+        self.network = _ScoredNetwork(method.n, centres=method.centres)
+        with of_the_user(f"{type(method).__name__} cannot begin a run"):
+            self.state = started(method, x, (x.shape[1],), _WatchedState(x=x))
+        settings = Settings(lr=float(lr), weight_decay=0.0)
+        again = partial(torch.zeros_like, x[: method.n])
+        self._local = LocalRule(x[: method.n], self.network.workers, settings, steps=1, again=again)
+        self._blocks = [getattr(self.state, name).numpy() for name in ("x", *copies)]
+        #: The rest of the method's state, in place.
+        self.memory = {name: getattr(self.state, name).numpy() for name in method.state if name not in copies}
+        self._first_memory = {name: values.copy() for name, values in self.memory.items()}
 
-    def __call__(self, t: int, draw: Draw, models: np.ndarray | None = None) -> Response:
-        """Take step t from these models (n, n), by default from the identity."""
-        n, rng, state = self.n, np.random.default_rng(draw.seed), self._stepper.state
+    def __call__(self, t: int, draw: Draw, models: np.ndarray | None = None, *, resumes: bool = False) -> Response:
+        """Take step t from these models, by default from the identity.
+
+        The rest of the state is that of the first step, or with ``resumes`` what the last call has left.
+        """
+        if not resumes:
+            for name, values in self.memory.items():
+                values[:] = self._first_memory[name]
+        start = np.eye(self.size, self.size + self.n)
+        if models is not None:
+            start[:, : self.size] = models
+        for block, rows in zip(self._blocks, np.split(start, len(self._blocks)), strict=True):
+            block[:] = rows / self._weights()
         # Gradients of very different sizes expose clipping, and give a random order where their norms choose leaders.
-        sizes, losses = 10 ** rng.uniform(-2, 2, n), torch.tensor(draw.losses)
-        self._rows[:] = np.eye(n, 2 * n) if models is None else np.pad(models, ((0, 0), (0, n)))
-        state.second, state.receiver = losses, lambda workers, _: torch.from_numpy(rng.random(len(workers)))
+        sizes = 10 ** np.random.default_rng(draw.seed).uniform(-2, 2, self.n)
+        self.advance(t, draw, sizes[:, None] * np.eye(self.n, self.size + self.n, self.size))
+        result = np.concatenate([block * self._weights() for block in self._blocks])
+        result[np.abs(result) < 1e-14] = 0.0  # what rounding has left is no edge
+        return Response(result[:, : self.size], result[:, self.size :] / (-self.lr * sizes))
+
+    def _weights(self) -> np.ndarray | float:
+        return self.memory[self.weight] if self.weight else 1.0
+
+    def advance(self, t: int, draw: Draw, gradients: np.ndarray) -> None:
+        """Take step t from the present state."""
+        losses, state, network = torch.tensor(draw.losses), self.state, self.network
+        state.second, state.receiver = losses, lambda workers, _: torch.rand(len(workers), dtype=torch.float64)
         with of_the_user(f"step {t} of {type(self.method).__name__} fails"), torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(draw.seed)
-            self._stepper(t, losses, torch.from_numpy(sizes[:, None] * np.eye(n, 2 * n, n)))
-        return Response(self._rows[:, :n].copy(), self._rows[:, n:] / (-self.lr * sizes))
-
-
-def read_steps(method: Algorithm, times: Iterable[int]) -> list[Step]:
-    """Return the exchanges of these steps. Raises ConfigError if training would reject one."""
-    with of_the_user(f"a step of {type(method).__name__} fails"):
-        steps = [method.step(t) for t in times]
-        for step in dict.fromkeys(steps):
-            check_step(method, step)
-    return steps
+            step = self.method.step(t)
+            self._local.acting = None if step.acting is None else sorted(step.acting)
+            network.step, network.sent = t, None
+            network.replacement = losses if self.replaces_scores and step.judge in self.method.state else None
+            advance(self.method, step, network, state, torch.from_numpy(gradients), self._local, losses)
 
 
 def are_equal(one: np.ndarray, other: np.ndarray) -> bool:
     """Compare two results of a step, up to rounding."""
-    return bool(np.allclose(one, other, rtol=0, atol=1e-9 * max(1.0, np.abs(other).max())))
-
-
-def declared_obstacle(method: Algorithm, steps: Iterable[Step]) -> str:
-    """Return why the exchanges of these steps are no products of the models with a matrix, or "" if they may be."""
-    if method.centres:
-        return "its averaging goes through a central model"
-    for step in steps:
-        if any(exchange.codec is not None for exchange in step.exchanges):
-            return "it compresses its messages, which is not linear"
-        if step.exchanges and not any("x" in exchange.payload for exchange in step.exchanges):
-            return "it exchanges other tensors than the models"
-    return ""
-
-
-def observed_obstacle(method: Algorithm, lr: float, times: Iterable[int]) -> str:
-    """Return why X <- M X - eta N G does not describe these consecutive steps, or "" if it does."""
-    rng, continued = np.random.default_rng(0), RunningStep(method, lr)
-    for t in times:
-        draw = Draw.random(method.n, rng)
-        models = 10 ** rng.uniform(-2, 2) * rng.standard_normal((method.n, method.n))
-        first = RunningStep(method, lr)(t, draw).of_models
-        if not are_equal(RunningStep(method, lr)(t, draw).of_models, first):
-            return "it has a memory, or its own random numbers: the same step gives different results"
-        if not are_equal(RunningStep(method, lr)(t, draw, models).of_models, first @ models):
-            return "its step is not linear in the models"
-        if not are_equal(continued(t, draw, models).of_models, first @ models):
-            return "it has a memory: its weights depend on earlier steps"
-    return ""
-
-
-def reacts_to_losses(method: Algorithm, lr: float, times: Iterable[int]) -> bool:
-    """Return whether two runs that differ only in their losses give different models."""
-    rng, one, other = np.random.default_rng(0), RunningStep(method, lr), RunningStep(method, lr)
-    for t in times:
-        draw = Draw.random(method.n, rng)
-        models = one(t, draw).of_models, other(t, draw._replace(losses=rng.random(method.n))).of_models
-        if not np.allclose(*models, equal_nan=True):
-            return True
-    return False
-
-
-def steps_then_mixes(method: Algorithm, lr: float, times: Iterable[int]) -> bool:
-    """Return whether these consecutive steps are X <- M (X - eta G), which the convergence bounds assume."""
-    rng, step = np.random.default_rng(0), RunningStep(method, lr)
-    responses = (step(t, Draw.random(method.n, rng)) for t in times)
-    return all(are_equal(response.of_gradients, response.of_models) for response in responses)
+    return bool(np.abs(one - other).max() <= 1e-9 * max(1.0, np.abs(other).max()))

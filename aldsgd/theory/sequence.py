@@ -1,4 +1,4 @@
-"""Convert arrays, lists, files, functions of the step and a probe's results into one period of mixing matrices.
+"""Convert arrays, lists, files, functions of the step and a probe's results into sequences of mixing matrices.
 
 W[i, j] is the weight that worker i gives to the model of worker j, so a step is X <- W X.
 """
@@ -16,15 +16,20 @@ from aldsgd.files.stored_arrays import to_numpy
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.recordings import MixingSequence, Recording, judge_list, judge_long_read, judge_short_read
+from aldsgd.theory.recordings import MixingSequence, Recording, digest, judge_list, judge_long_read, judge_short_read
+from aldsgd.theory.samples import choose_windows, drifts, looks_independent
+from aldsgd.theory.spectra import groups_of_matrices
+from aldsgd.theory.timeline import Phase, Timeline, read_timeline
 
 MOST_WORKERS = 1024
 #: This limit on a weight keeps every product within the range of floats.
 LARGEST_WEIGHT = 1e3
 #: The limit on the length of a sequence. ``MOST_ENTRIES`` limits the entries of all its matrices.
 MOST_STEPS = 8192
-#: This many steps of a function or a method are read to find its period.
+#: A recording of this many steps is long enough to count as a sample, and so many are taken from an iterator.
 SAMPLED_STEPS = 1024
+#: A sample must have this many steps with an exchange to show that workers stay apart, or to be tested.
+_FEWEST_EXCHANGES = 128
 #: A probe computes in float32, so steps that agree in this many decimals are the same.
 _PROBED_DECIMALS = 5
 
@@ -64,19 +69,25 @@ def _check_length(steps: int, workers: int) -> None:
         raise ConfigError(f"the check takes up to {most_steps(workers)} matrices of {workers} workers, not {steps}")
 
 
+def as_phases(source: Any, steps: int, period: int | None = None) -> list[MixingSequence]:
+    """Convert what ``as_sequence`` takes, or a function of the step, which is read for a run of so many steps."""
+    if not callable(source):
+        return [as_sequence(source, period)]
+    if period is None:
+        with suppress(IndexError):  # the function looks its steps up in a list
+            return _read_function(source, steps)
+    return [as_sequence(_call_for_each_step(source), period)]
+
+
 def as_sequence(source: Any, period: int | None = None) -> MixingSequence:
-    """Convert a matrix, a three-dimensional array, a file, a list of these, an iterator, or a function of the step."""
-    if callable(source):
-        return sample_steps(_call_for_each_step(source), period)
+    """Convert a matrix, a three-dimensional array, a file, a list of these, an iterator, or a probe's result."""
     if isinstance(source, Iterator):
-        return sample_steps(source, period)
+        return _read_iterator(source, period)
     sequence = _convert_list(source.matrices if isinstance(source, ProbeResult) else source)
     if period is not None:
         return _first_period(sequence, period)
     if isinstance(source, ProbeResult):
-        recording = Recording(sequence.matrices, decimals=_PROBED_DECIMALS)
-        judge = judge_long_read if len(recording) >= SAMPLED_STEPS else judge_short_read
-        return _with_advice(judge(recording), "--steps probes more of them.")
+        return _judge_recording(Recording(sequence.matrices, decimals=_PROBED_DECIMALS), "--steps probes more of them.")
     return sequence._replace(may_be_recording=True)
 
 
@@ -140,14 +151,19 @@ def _stack(values: Any, name: str) -> np.ndarray:
 def _validated(steps: Iterable[Any], name: str) -> Iterator[np.ndarray]:
     workers = 0
     for t, values in enumerate(steps):
-        matrix = square(values, f"step {t} of {name}")
-        workers = workers or len(matrix)
-        check_worker_count(workers)
-        if len(matrix) != workers:
-            raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {workers}")
-        if not -LARGEST_WEIGHT <= matrix.min() <= matrix.max() <= LARGEST_WEIGHT:
-            raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
-        yield matrix
+        yield (matrix := _valid_step(values, t, name, workers))
+        workers = len(matrix)
+
+
+def _valid_step(values: Any, t: int, name: str, workers: int = 0) -> np.ndarray:
+    """Return a copy of step t, since a function may return the same array with new entries."""
+    matrix = square(to_numpy(values), f"step {t} of {name}")
+    check_worker_count(workers or len(matrix))
+    if workers not in (0, len(matrix)):
+        raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {workers}")
+    if not np.abs(matrix).max() <= LARGEST_WEIGHT:
+        raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
+    return matrix.copy()
 
 
 def split_array_name(text: str) -> tuple[str, str | None]:
@@ -204,38 +220,75 @@ def _concatenate(sources: Sequence[Any]) -> MixingSequence:
     return MixingSequence(_stack(matrices, "the sequence"), names, tuple(notes))
 
 
-def sample_steps(steps: Iterator[Any], period: int | None = None) -> MixingSequence:
-    """Read the first steps of an endless schedule and find its period, unless that is given."""
-    matrices = _validated(map(to_numpy, steps), "the sequence")
+def _read_iterator(steps: Iterator[Any], period: int | None) -> MixingSequence:
+    """Read one period, or else the first steps, of a schedule that may be endless."""
+    matrices = _validated(steps, "the sequence")
     first = next(matrices, None)
     if first is None:
         raise ConfigError("the sequence holds no matrix")
     _check_length(period or 1, len(first))
-    recording = Recording([first], capacity=most_steps(len(first)))
-
-    def read_until(length: int) -> bool:
-        """Return False if the different matrices reach the limit on memory before that."""
-        for matrix in islice(matrices, length - len(recording)):
-            recording.append(matrix)
-            if len(recording.distinct) == recording.capacity and len(recording) < length:
-                return False
-        return True
-
-    advice = "--period sets a period."
-    if not read_until(period or SAMPLED_STEPS):
-        return _with_advice(judge_short_read(recording, is_cut_short=True), advice)
-    if period is not None or len(recording) < SAMPLED_STEPS:  # a list that has ended
-        whole = recording.excerpt(range(len(recording)))
-        return whole._replace(may_be_recording=period is None and not whole.is_abridged)
-    if suspected := recording.suspected_period():
-        read_until(2 * suspected)
-    return _with_advice(judge_long_read(recording), advice)
+    wanted = period or min(SAMPLED_STEPS, most_steps(len(first)))
+    read = [first, *islice(matrices, wanted - 1)]
+    if period is not None or len(read) < wanted:  # a list that has ended
+        return MixingSequence(np.array(read), may_be_recording=period is None)
+    return _judge_recording(Recording(read), "--period sets a period.")
 
 
-def _with_advice(sequence: MixingSequence, advice: str) -> MixingSequence:
-    """Complete the note on which steps were chosen. ``advice`` ends the note on a sample."""
-    sentences = list(sequence.notes)
-    if sequence.looks_independent and not sequence.is_abridged:
-        sentences.append("They count as independent random draws.")
-    sentences.append(advice if sequence.is_sample else "--period sets another.")
-    return sequence._replace(notes=(" ".join(sentences),))
+def _judge_recording(recording: Recording, advice: str) -> MixingSequence:
+    """Choose the steps of a recording, with a note on them. ``advice`` ends the note on a sample."""
+    sequence = judge_long_read(recording) if len(recording) >= SAMPLED_STEPS else judge_short_read(recording)
+    return sequence._replace(
+        notes=(f"{sequence.notes[0]} {advice if sequence.is_sample else '--period sets another.'}",)
+    )
+
+
+def _read_function(function: Callable[[int], Any], steps: int) -> list[MixingSequence]:
+    workers = len(_valid_step(function(0), 0, "the sequence"))
+    last: list[np.ndarray] = []
+
+    def matrix_at(t: int) -> np.ndarray:
+        return _valid_step(function(t), t, "the sequence", workers)
+
+    def kind_at(t: int) -> bytes:
+        last[:] = [matrix_at(t)]
+        return digest(last[0])
+
+    def form_of_last(_kind: bytes) -> bytes:
+        """Random edges change where the weights stand, but not which weights there are."""
+        return digest(np.unique(last[0].round(12)))
+
+    timeline = read_timeline(kind_at, steps, form_of=form_of_last, size=1024 + workers**2)
+    return [sequence_of_phase(timeline, phase, matrix_at) for phase in timeline.phases]
+
+
+def sequence_of_phase(timeline: Timeline, phase: Phase, matrix_at: Callable[[int], np.ndarray]) -> MixingSequence:
+    """Return one period of a phase, or else a sample of it. ``matrix_at`` is called once for each kind of step."""
+    known: dict[int, np.ndarray] = {}
+
+    def known_matrix_at(t: int) -> np.ndarray:
+        kind = timeline.ids[t] if t < len(timeline.ids) else -t
+        return known[kind] if kind in known else known.setdefault(kind, matrix_at(t))
+
+    most, period = most_steps(len(known_matrix_at(phase.steps[0]))), phase.steps[: phase.period]
+    is_abridged = len(period) > most
+    times = timeline.first_times(period) if is_abridged else period
+    if not 0 < len(times) <= most:
+        return sample_phase(phase, known_matrix_at)._replace(notes=timeline.notes)
+    matrices = np.array([known_matrix_at(t) for t in times])
+    return MixingSequence(matrices, notes=timeline.notes, is_abridged=is_abridged, steps=phase.steps)
+
+
+def sample_phase(phase: Phase, matrix_at: Callable[[int], np.ndarray]) -> MixingSequence:
+    """Return windows of consecutive steps from all over a phase, with what they show about it."""
+    workers = len(matrix_at(phase.steps[0]))
+    times, rhythm = choose_windows(phase.steps, phase.rhythm, most_steps(workers))
+    matrices = np.array([matrix_at(t) for t in times])
+    sample = MixingSequence(matrices, is_sample=True, rhythm=rhythm, steps=phase.steps)
+    if (matrices != np.eye(workers)).any(axis=(1, 2)).sum() < _FEWEST_EXCHANGES:
+        return sample._replace(is_short=True, is_inconclusive=not groups_of_matrices(matrices).connected)
+    if drifts(matrices):
+        return sample._replace(drifts=True)
+    # A period that is too long to keep is not random, whatever its steps look like.
+    is_independent = not phase.period and looks_independent(matrices, rhythm)
+    # Weights that never repeat and depend on the last ones are those of a schedule that decays or grows.
+    return sample._replace(is_independent=is_independent, drifts=not (is_independent or phase.rhythm))

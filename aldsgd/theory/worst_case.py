@@ -13,6 +13,7 @@ import numpy as np
 from scipy.optimize import minimize
 
 from aldsgd.theory.adversary import greedy_rate
+from aldsgd.theory.intervals import merge_fixed_steps
 from aldsgd.theory.leaders import mean_square_radius, operator
 from aldsgd.theory.mixing import GossipStep, can_list_outcomes, distinct
 from aldsgd.theory.orders import Leading
@@ -21,6 +22,8 @@ from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 #: Matrices that the search for a norm may examine in total, which limits its time to about a second.
 NORM_SEARCH_BUDGET = 100_000
 SMOOTHING_POWER = 200
+#: The limit on the multiplications of ``pairwise_bound``.
+PAIRWISE_BUDGET = 2e9
 
 
 def lower_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
@@ -35,10 +38,14 @@ def lower_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
         step: leading.mixing_matrices(step, step.all_outcomes() if listed else step.sample(count, rng))
         for step in steps
     }
+    return played_rate([matrices[step] for step in schedule], starts=8 if n * len(schedule) <= 128 else 1)
+
+
+def played_rate(steps: Sequence[np.ndarray], starts: int = 2) -> float:
+    """Return a rate that an adversary reaches who picks one of the matrices (D, n, n) of each step of a period."""
     # Scaling keeps the products of a diverging schedule within the range of floats.
-    scale = max(1.0, *(float(np.abs(choices).max()) for choices in matrices.values()))
-    starts = 8 if n * len(schedule) <= 128 else 1
-    return scale**2 * greedy_rate([matrices[step] / scale for step in schedule], starts=starts)
+    scale = max(1.0, *(float(np.abs(choices).max()) for choices in steps))
+    return scale**2 * greedy_rate([choices / scale for choices in steps], starts=starts)
 
 
 def _fixed_order_rate(schedule: Sequence[GossipStep], leading: Leading, losses: np.ndarray) -> float:
@@ -52,24 +59,57 @@ def _fixed_order_rate(schedule: Sequence[GossipStep], leading: Leading, losses: 
 
 
 def upper_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
-    """A rate that no sequence of leaders exceeds; infinite if the outcomes are too many to list.
+    """A rate that no sequence of leaders exceeds; infinite if the outcomes are too many to list."""
+    if not can_list_outcomes(schedule):
+        return math.inf
+    choices = {step: _list_choices(step, leading) for step in distinct(schedule)}
+    return _norm_bound([choices[step] for step in schedule])
+
+
+def listed_upper_bound(choices: Sequence[np.ndarray], period: Sequence[int]) -> float:
+    """The same for a period whose step t may have any of the matrices ``choices[period[t]]`` (D, n, n)."""
+    parts, blocks = merge_fixed_steps([disagreement_part(matrices) for matrices in choices], period)
+    steps = [(parts[k], np.zeros(len(parts[k]), dtype=int), np.ones(1)) for k in blocks]
+    return _norm_bound(steps) ** (len(blocks) / len(period))
+
+
+def pairwise_bound(choices: Sequence[np.ndarray], period: Sequence[int]) -> float:
+    """A looser bound for the same arguments, which needs only every pair of rows that a step can have.
+
+    The rows of M sum to 1, so (M z)_i - (M z)_j = sum_kl M_ik M_jl (z_k - z_l). If d_kl >= |z_k - z_l| for all pairs,
+    then the largest |M| d |M|^T over the choices, with zeros on its diagonal, is such a bound after the step. Starting
+    from d = 1 off the diagonal, the largest entry after whole periods bounds the growth of max z - min z over them.
+    """
+    sizes, n = [np.abs(matrices) for matrices in choices], choices[0].shape[1]
+    rounds = min(max(int(PAIRWISE_BUDGET / (sum(len(sizes[k]) for k in period) * max(n, 16) ** 3)), 1), 16 * n)
+    distances, growth, best = 1 - np.eye(n), 0.0, math.inf
+    for done in range(1, rounds + 1):
+        for k in period:
+            distances = (sizes[k] @ distances @ sizes[k].mT).max(axis=0)
+            np.fill_diagonal(distances, 0.0)
+            if not (largest := distances.max()):
+                return 0.0
+            distances, growth = distances / largest, growth + math.log(largest)
+        best = min(best, math.exp(2 * growth / (done * len(period))))
+    return best
+
+
+def _norm_bound(steps: Sequence[tuple[np.ndarray, np.ndarray, np.ndarray]]) -> float:
+    """Bound the rate of a period whose steps are given as ``_list_choices`` returns them.
 
     For any invertible F_t, step t multiplies ||F x||^2 by at most the largest ||F_(t+1) M F_t^(-1)||^2 over its
     possible matrices M, averaged over MATCHA's sets of edges. L-BFGS searches for good F_t on a smoothed form of this
     bound. The bound itself is evaluated at every point of the search, so a poor search makes it loose but never
     wrong.
     """
-    if not can_list_outcomes(schedule):
-        return math.inf
-    choices = {step: _list_choices(step, leading) for step in distinct(schedule)}
-    size, period, bounds = schedule[0].n - 1, len(schedule), []
+    size, period, bounds = steps[0][0].shape[1], len(steps), []
 
     def smoothed_bound(flat: np.ndarray) -> tuple[float, np.ndarray]:
         factors = flat.reshape(period, size, size)
         inverses, gradient = np.linalg.inv(factors), np.zeros_like(factors)
         exact = smoothed = 0.0
-        for t, step in enumerate(schedule):
-            after, (parts, group, probability) = (t + 1) % period, choices[step]
+        for t, (parts, group, probability) in enumerate(steps):
+            after = (t + 1) % period
             scaled = factors[after] @ parts @ inverses[t]
             growth, smooth_growth, slope = _largest_growth(scaled, group, probability)
             exact, smoothed = exact + math.log(growth), smoothed + math.log(smooth_growth)
@@ -78,7 +118,7 @@ def upper_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
         bounds.append(math.exp(exact / period))
         return smoothed, gradient.ravel()
 
-    evaluations = min(max(NORM_SEARCH_BUDGET // sum(len(choices[step][0]) for step in schedule), 4), 100)
+    evaluations = min(max(NORM_SEARCH_BUDGET // sum(len(parts) for parts, _, _ in steps), 4), 100)
     # The search may step on a singular F; the bounds found until then remain valid.
     with contextlib.suppress(np.linalg.LinAlgError):
         start = np.tile(np.eye(size), (period, 1, 1)).ravel()

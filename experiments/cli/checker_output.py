@@ -16,6 +16,7 @@ import numpy as np
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
+from aldsgd.theory.description import as_columns, describe
 from aldsgd.theory.setting import Setting
 from experiments.cli.checker_summary import describe_input, summarise, summarise_base
 from experiments.cli.checker_table import VERDICTS, assumed, legend, sections
@@ -46,7 +47,6 @@ def as_text(
 
     ``notes`` are further sentences on what was assumed.
     """
-    setting = setting.as_trained
     summary = summarise(setting, checks, with_leaders=not summary_only)
     answer = [*summary.items(), *(("Assumed", note) for note in (*assumed(setting), *notes))]
     if setting.obstacle and not setting.has_leaders:
@@ -57,7 +57,7 @@ def as_text(
     blocks = [
         as_labelled_lines(answer, width).splitlines(),
         as_labelled_lines(summarise_base(setting, checks).items(), width).splitlines(),
-        [line for topic in setting.describe() for line in _wrap(topic, width, indent=10)],
+        [line for topic in describe(setting) for line in _wrap(topic, width, indent=10)],
         _table(setting, checks, width),
         _wrap(legend(checks), width, indent=0),
     ]
@@ -112,7 +112,7 @@ def as_csv(
 
     Every row ends with the setting, so that the rows of several calls can be combined into one table.
     """
-    options = setting.as_columns() | ({"matrix": f"file:{matrix_file}"} if matrix_file else {})
+    options = as_columns(setting) | ({"matrix": f"file:{matrix_file}"} if matrix_file else {})
     options |= {"matrix": f"probe:{probe}"} if probe else {}
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
@@ -171,7 +171,7 @@ def plot_rate_map(setting: Setting, checks: Mapping[str, Check]) -> "Figure":
     figure.legend(loc="outside lower center", ncols=2, frameon=False)
     axes.set(xlabel="edge weight α", ylabel="total weight of the leaders ω")
     estimated = " (estimate)" if checks["weight_range"].method == "estimate" else ""
-    about = [line for topic in setting.describe()[:3] for line in wrap(" ".join(topic.split()), 90, max_lines=2)]
+    about = [line for topic in describe(setting)[:3] for line in wrap(" ".join(topic.split()), 90, max_lines=2)]
     title = "\n".join([f"Contraction rate with random leaders{estimated}", *about])
     axes.set_title(title, fontsize=9, loc="left", parse_math=False)
     return figure

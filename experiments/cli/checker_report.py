@@ -16,7 +16,7 @@ import figures
 from aldsgd.support.errors import join_first
 from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
-from aldsgd.theory.running_step import steps_then_mixes
+from aldsgd.theory.description import describe
 from aldsgd.theory.setting import Setting
 from aldsgd.tracking.certified import edits
 from experiments.cli.checker_origin import Origin
@@ -69,7 +69,7 @@ def write_report(
         origin.without_folders(headings.get(heading, heading)): [Row(*map(public, row)) for row in rows]
         for heading, rows in sections(setting, checks).items()
     }
-    described = public_lines(line.split(":", 1) for line in setting.describe())
+    described = public_lines(line.split(":", 1) for line in describe(setting))
     if not setting.has_leaders and len(table) == 1:
         described = [(label, text) for label, text in described if label != "Leaders"]
     assumptions = public_lines(("Assumed", note) for note in (*assumed(setting), *notes))
@@ -204,12 +204,12 @@ def _training_pictures(setting: Setting, checks: Mapping[str, Check]) -> tuple[s
 
 def _is_predictable(setting: Setting, checks: Mapping[str, Check]) -> bool:
     """Return whether the step is X <- M X - eta N G, with an M whose rows sum to 1."""
-    if setting.has_leaders:
+    found = setting.reading.behaviour
+    if found.copies or found.remembers_scores or setting.algorithm.centres:
+        return False
+    if setting.is_judged_by_c:
         return bool(checks["mixing_rows"].holds)
-    method = setting.algorithm
-    return bool(checks["w_rows"].holds) and (
-        not method.state or steps_then_mixes(method, setting.lr, range(short_training.STEPS))
-    )
+    return bool(checks["w_rows"].holds) and (not setting.algorithm.state or found.steps_then_mixes)
 
 
 def _compare(measured: np.ndarray, predicted: np.ndarray | None) -> str:

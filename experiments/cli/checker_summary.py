@@ -6,9 +6,12 @@ import numpy as np
 
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.assumptions import Check, check_assumptions
+from aldsgd.theory.check_options import BASES
+from aldsgd.theory.description import describe
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.sequence import ProbeResult
-from aldsgd.theory.setting import BASES, Setting
+from aldsgd.theory.setting import Setting
+from aldsgd.theory.timeline import name_steps
 from aldsgd.tracking.certified import edits
 
 
@@ -29,10 +32,12 @@ def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:
 
 def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool = True) -> dict[str, str]:
     """Answer the main questions about the method that was named."""
-    if setting.has_leaders:
+    if setting.is_judged_by_c:
         answer = _summarise_led_method(setting, checks)
     else:
         answer = _summarise_matrices(setting, checks, with_leaders=with_leaders)
+    if checks["steady"].holds is not None:
+        answer["Run"] = checks["steady"].value
     if (setting.matrix is None or setting.has_leaders) and edits():
         answer["Edited code"] = ", ".join(edit.partition(":")[0] for edit in edits())
     return answer
@@ -40,12 +45,15 @@ def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bo
 
 def summarise_base(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
     """Answer the same questions about the base algorithm of a method with leaders; empty for any other method."""
-    if not setting.has_leaders or setting.base_algorithm is None:
+    if not setting.has_leaders or setting.base_reading is None:
         return {}
     if setting.obstacle:
         return {"Base algorithm": f"unknown, because {setting.obstacle}"}
     mean = "keeps the mean model" if checks["w_columns"].holds else f"moves the mean: {_worst_sum(setting, 'column')}"
-    answer = {"Base algorithm": f"Without leaders, it {mean}.", "Its consensus": _consensus(setting, checks)}
+    answer = {
+        "Base algorithm": f"Without leaders, it {mean}.",
+        "Its consensus": _consensus(setting, checks, "base_rate"),
+    }
     if speed := _speed(checks):
         answer["Its speed"] = "; ".join(f"{label.lower()}: {text}" for label, text in speed.items())
     return answer
@@ -56,9 +64,11 @@ def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict
     answer = {"Method": method_title(setting), "Connected": _yes_or_no(connected, connected.value)}
     if checks["edges_used"].holds is not None:
         answer["Edges"] = checks["edges_used"].value
-    answer["Mean preserved"] = _yes_or_no(mean, f"the columns of C do not sum to 1 ({mean.value})")
-    answer["Consensus"] = _consensus_with_leaders(checks)
-    if worst.method != "none":
+    is_square = not (setting.algorithm.centres or setting.led_reading.behaviour.copies)
+    reason = "the columns of C do not sum to 1" if is_square else "the workers are pulled toward other models"
+    answer["Mean preserved"] = _yes_or_no(mean, f"{reason} ({mean.value})")
+    answer["Consensus"] = _consensus_with_leaders(setting, checks)
+    if worst.method != "none" and setting.has_leaders:
         answer["Worst case"] = f"{worst.value}, if an adversary chooses the losses"
     return answer
 
@@ -78,15 +88,16 @@ def _yes_or_no(check: Check, reason: str) -> str:
     return _unknown(check) if check.holds is None else "yes" if check.holds else f"NO, {reason}"
 
 
-def _consensus_with_leaders(checks: Mapping[str, Check]) -> str:
+def _consensus_with_leaders(setting: Setting, checks: Mapping[str, Check]) -> str:
     rate = checks["consensus"]
-    if rate.holds is None and checks["random_rate"].holds:
-        return f"unknown, because it depends on the losses: random ones give {rate.value}, but others diverge"
-    if rate.holds is None:
-        return _unknown(rate)
     if not rate.holds:
-        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
-    return f"yes, with the contraction rate {rate.value} for random losses"
+        return _unknown(rate) if rate.holds is None else _no_consensus(rate)
+    losses = " for any leaders" if setting.led_reading.behaviour.remembers_scores else " for random losses"
+    return f"yes, with the contraction rate {rate.value}{losses * setting.has_leaders}"
+
+
+def _no_consensus(rate: Check) -> str:
+    return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
 
 
 def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool) -> dict[str, str]:
@@ -104,7 +115,7 @@ def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_l
         "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
         **_direction(setting),
         "Mean preserved": _mean_preserved(setting, checks),
-        "Consensus": _consensus(setting, checks),
+        "Consensus": _consensus(setting, checks, "consensus"),
         **_speed(checks),
     }
     for number, found in enumerate(parts, start=1):
@@ -135,9 +146,11 @@ def _speed(checks: Mapping[str, Check]) -> dict[str, str]:
 
 def describe_input(setting: Setting) -> str:
     """Say in a few words what was checked."""
-    if setting.sequence is None:
-        graph, base = (line.split(maxsplit=1)[1] for line in setting.describe()[:2])
+    if setting.closed_base is not None:
+        graph, base = (line.split(maxsplit=1)[1] for line in describe(setting)[:2])
         return f"{base}, on {graph}"
+    if len(setting.phases) > 1:
+        return f"{len(setting.phases)} phases on {setting.worker_count} workers"
     steps = amount(len(setting.matrices), "step")
     is_period = not (setting.sequence.is_sample or setting.sequence.is_after_split or setting.sequence.is_abridged)
     return f"{'a period of ' if is_period else ''}{steps} on {setting.worker_count} workers"
@@ -171,15 +184,22 @@ def _probe(result: ProbeResult) -> str:
 def _connected(setting: Setting, checks: Mapping[str, Check]) -> str:
     groups, sequence = setting.groups, setting.sequence
     if checks["connected"].holds is None:
+        if not sequence.is_inconclusive:
+            return _unknown(checks["connected"])
         seen = "connect all workers" if groups.connected else f"leave {groups.describe(setting.worker_names, most=16)}"
         return f"{_unknown(checks['connected'])}; they {seen}"
     if groups.connected:
-        return "yes"
-    text = f"NO, there are {groups.describe(setting.worker_names)}"
-    if sequence is not None and sequence.is_after_split:
+        return f"yes{_in_long_run(setting)}"
+    text = f"NO, there are {groups.describe(setting.worker_names)}{_in_long_run(setting)}"
+    if sequence.is_after_split:
         first = "step connects" if sequence.first_step == 1 else f"{sequence.first_step} steps connect"
         text += f"; only the first {first} more workers"
     return text
+
+
+def _in_long_run(setting: Setting) -> str:
+    steps = setting.sequence.steps
+    return f" in {name_steps(steps)}" if steps is not None and len(setting.phases) > 1 else ""
 
 
 def _direction(setting: Setting) -> dict[str, str]:
@@ -193,7 +213,7 @@ def _direction(setting: Setting) -> dict[str, str]:
 
 def _mean_preserved(setting: Setting, checks: Mapping[str, Check]) -> str:
     if checks["w_columns"].holds:
-        return "yes"
+        return _yes_or_no(checks["mean_preserved"], checks["mean_preserved"].value.removeprefix("none: "))
     is_push_sum = setting.probed is not None and setting.probed.is_push_sum
     if is_push_sum:
         return "yes in the limit, as in push-sum: single steps move the mean, but the workers converge to the first one"
@@ -204,28 +224,33 @@ def _mean_preserved(setting: Setting, checks: Mapping[str, Check]) -> str:
 
 def _worst_sum(setting: Setting, line: str) -> str:
     """Name the row or the column whose sum is furthest from 1."""
-    sums, sequence = setting.matrices.sum(axis=1 if line == "column" else 2), setting.sequence
-    step, worker = np.unravel_index(np.abs(sums - 1).argmax(), sums.shape)
-    first = sequence.first_step if sequence is not None and (sequence.is_sample or sequence.is_after_split) else 0
-    when = f" at step {first + step}" if len(sums) > 1 and not (sequence and sequence.is_abridged) else ""
-    return f"{line} {plain(setting.worker_names[worker])} of W sums to {sums[step, worker]:.7g}{when}"
+    axis = 1 if line == "column" else 2
+    phase = max(setting.phases, key=lambda each: np.abs(each.matrices.sum(axis=axis) - 1).max())
+    sums = phase.matrices.sum(axis=axis)
+    place, worker = map(int, np.unravel_index(np.abs(sums - 1).argmax(), sums.shape))
+    if phase.steps is not None and (phase.is_sample or phase.is_abridged):
+        when = f" within {name_steps(phase.steps)}"
+    elif phase.steps is not None:
+        when = f" at step {phase.steps[place]}" if len(sums) > 1 or len(setting.phases) > 1 else ""
+    else:
+        first = phase.first_step if phase.is_sample or phase.is_after_split else 0
+        when = f" at step {first + place}" if len(sums) > 1 else ""
+    return f"{line} {plain(setting.worker_names[worker])} of W sums to {sums[place, worker]:.7g}{when}"
 
 
-def _consensus(setting: Setting, checks: Mapping[str, Check]) -> str:
-    rate, exact, groups = checks["base_rate"], checks["exact_consensus"], setting.groups
-    if checks["connected"].holds is None:
+def _consensus(setting: Setting, checks: Mapping[str, Check], key: str) -> str:
+    rate, exact, groups = checks[key], checks["exact_consensus"], setting.groups
+    if rate.holds is None and (checks["w_rows"].holds or checks["connected"].holds is None):
         return _unknown(rate)
     if len(groups.sources) > 1:
         return "NO, because the groups keep separate models"
-    if setting.sequence is not None and setting.sequence.drifts:
-        return "unknown, because the schedule changes over time"
-    if not checks["w_rows"].holds:
-        return _consensus_with_wrong_rows(setting, checks)
     if rate.holds is None:
-        return _unknown(rate)
+        is_push_sum = setting.matrix is None and setting.reading.behaviour.weight
+        return _unknown(rate) if is_push_sum else _consensus_with_wrong_rows(setting, checks)
     if not rate.holds:
-        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
-    speed = exact.value if exact.holds else f"with the contraction rate {rate.value}"
+        return _no_consensus(rate)
+    speed = f"{exact.value}{_in_long_run(setting)}" if exact.holds else f"with the contraction rate {rate.value}"
+    speed = speed if checks["w_rows"].holds else f"by push-sum, {speed}"
     return f"yes, {speed}" + ("" if groups.connected else ", but only on the model of the group that receives nothing")
 
 

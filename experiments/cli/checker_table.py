@@ -46,11 +46,14 @@ def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Ro
     """Return the rows under their headings. Those about the method that was named come first."""
     base = () if setting.obstacle else _BASE_ROWS
     keys: dict[str, tuple[str, ...]]
+    first = ("connected",) if checks["steady"].holds is not False else ("steady", "connected")
     if setting.has_leaders:
-        keys = {method_title(setting): ("connected", *_LEADER_ROWS, "method_bound"), "Its base algorithm": base}
+        # The verdict on consensus needs its own row where it is not simply that of random leaders.
+        own = () if checks["consensus"].value == checks["random_rate"].value else ("consensus",)
+        keys = {method_title(setting): (*first, *_LEADER_ROWS, *own, "method_bound"), "Its base algorithm": base}
     else:
-        keys = {method_title(setting): ("connected", *(base or ("consensus",)))}
-        if checks["mixing_rows"].method != "none":
+        keys = {method_title(setting): (*first, *(base or ("consensus",)))}
+        if base and checks["mixing_rows"].method != "none":
             keys["If AL-DSGD runs on top"] = _LEADER_ROWS
     return {
         title: [_row(setting, checks, key) for key in section if not _is_left_out(key, checks[key])]
@@ -71,12 +74,14 @@ def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
         consequence = f"NO is expected with leaders. {consequence}"
     if consequence and key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
         consequence = "NO is expected with push-sum, which has a bound of its own."
+    if consequence and key == "w_rows" and setting.matrix is None and setting.reading.behaviour.weight:
+        consequence = "NO is expected with push-sum, which has a bound of its own."
     return Row(check.assumption, VERDICTS[check.holds], check.value, consequence)
 
 
 def assumed(setting: Setting) -> list[str]:
     """Return a sentence for each assumption that was made about the input and the losses."""
-    return [*setting.notes, *[_LOSSES] * setting.has_leaders]
+    return [*setting.notes, *[_LOSSES] * (setting.has_leaders and not setting.led_reading.behaviour.remembers_scores)]
 
 
 def legend(checks: Mapping[str, Check]) -> str:

@@ -124,7 +124,7 @@ def plot_groups(setting: "Setting") -> Figure:
             handles.append(Line2D([], [], label="in a smaller group", marker="o", linestyle="none", **MARKED))
         _draw_arrowheads(axes, positions, setting)
         draw_workers(axes, positions, marked, setting.worker_names)
-        is_inconclusive = setting.sequence is not None and setting.sequence.is_inconclusive
+        is_inconclusive = setting.sequence.is_inconclusive
         title = f"{len(positions)} workers in {amount(len(groups), 'connected group')}"
         figure.suptitle(title + ", in the few steps that were read" * is_inconclusive, fontsize=9)
         figure.legend(handles=handles, loc="outside lower center", ncols=2)

@@ -16,22 +16,23 @@ import pytest
 import torch
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.graphs import KNOWN, Rotation, Topology, paper_graph, paper_set, ring
+from aldsgd.graphs import KNOWN, Topology, paper_graph, paper_set, ring
 from aldsgd.graphs.weights import matcha_weights, metropolis_matrix
 from aldsgd.theory import contraction
 from aldsgd.theory.assumptions import ASSUMPTIONS, check_assumptions
+from aldsgd.theory.description import describe
 from aldsgd.theory.gossip import products
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.rounding import round_inward
 from aldsgd.theory.setting import Setting
-from baselines.dpsgd import ReleasedDPSGD
 from experiments.check_assumptions import main
 from experiments.cli.checker_output import as_text, colour_bar_ticks, rate_map
 from experiments.running.command import command
+from experiments.running.configuration import RunConfig
 
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
 DEFAULTS = {"w_n": 0.3, "w_tau": 0.1, "lambda_n": 0.2, "lambda_tau": 0.2, "order": "released", "lr": 0.4}
-CONSTANTS = {"smoothness": 1.0, "sigma": 1.0, "zeta": 1.0, "gap": 1.0}
+CONSTANTS = {"smoothness": 1.0, "sigma": 1.0, "zeta": 1.0, "gap": 1.0, "steps": 4096}
 checked = cache(partial(check_assumptions, **CONSTANTS))
 
 
@@ -68,7 +69,7 @@ class Reference:
         if base == "dpsgd":
             self.steps = [[(1.0, graph.edges)] for graph in graphs]
         elif base == "authors":
-            turns = [(0, 0), (0, 1)] if len(graphs) == 1 else [(1, 1), (0, 1), (1, 0), (0, 0)]
+            turns = [(0, 0), (0, 1)] if len(graphs) == 1 else [(0, 1), (1, 1), (0, 0), (1, 0)]
             self.steps = [[(1.0, graphs[graph].matchings[matching])] for graph, matching in turns]
         else:
             (graph,) = graphs
@@ -181,7 +182,7 @@ def compare(checks, reference):
         stepwise = rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
         drift, noise = math.sqrt(rho) / slack, math.sqrt(rho * (1 - 1 / n) / (1 - rho))
         blockwise = (lr * (noise + drift) / (1 - lr * drift)) ** 2
-        bound = 2 / (lr * 78200) + lr / n + min(stepwise, blockwise)
+        bound = 2 / (lr * 4096) + lr / n + min(stepwise, blockwise)
         assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
         assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
     else:
@@ -302,7 +303,7 @@ def test_a_graph_file_is_described_with_its_own_numbers(tmp_path, prefix, first,
     path = tmp_path / "lab.csv"
     path.write_text("source,target\n" + "".join(f"{i + first},{j + first}\n" for i, j in [(0, 1), (1, 2), (3, 4)]))
     setting = Setting(graph=f"{prefix}{path}")
-    assert setting.describe()[0].endswith(f"(5 workers{numbering}, 3 edges)")
+    assert describe(setting)[0].endswith(f"(5 workers{numbering}, 3 edges)")
     assert check_assumptions(setting)["connected"].value.startswith(f"workers {3 + first} and {4 + first} are")
 
 
@@ -315,7 +316,7 @@ def test_the_help_and_the_error_list_the_same_graphs(capsys):
 
 
 def test_the_default_schedule_is_the_one_that_training_runs():
-    method = ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391))
+    method = RunConfig(method="dpsgd_released", graph="paper:100", graphs=2).algorithm(391)
     expected = reduce(np.matmul, [step.gossip for step in reversed(Setting().schedule)])
     assert np.allclose(products(method, 4)[-1], expected)
     assert Setting().leading == Leading.released(*ALDSGD(method).coefficients_at(0))
@@ -373,7 +374,7 @@ def test_a_custom_matrix_is_checked_and_not_rejected():
         {"graph": ring(5), "alpha": 0},
         {"graph": ring(5), "w_n": 1, "w_tau": 0},
         {"graph": ring(5), "graphs": 4, "alpha": 1000, "w_n": 1000, "lambda_n": 1000, "lr": 1000, "order": "printed"},
-        {"graph": ring(5), "base": "matcha", "budget": 1},
+        {"graph": ring(5), "base": "matcha", "budget": 1, "steps": 1},
     ],
 )
 @pytest.mark.filterwarnings("error")
@@ -439,7 +440,7 @@ def test_the_colour_bar_has_round_ticks():
         ("--matrix w.txt --period 2", "leave out --period"),
         ("--matrix w.txt --workers 4", "3 workers, not 4"),
         ("--matrix math:log", "fails at step 0"),
-        ("--method gt --period 100000", "up to 8192 matrices"),
+        ("--method gt --period 4", "leave out --period"),
         ("--method local_sgd --method-option tua=3", "not an option of local_sgd"),
         ("--method local_sgd --method-option tau=x", "whole number"),
         ("--method os:sep", "not a method class"),

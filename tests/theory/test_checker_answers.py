@@ -87,22 +87,25 @@ class TestLimitOnMemory:
         monkeypatch.setattr(sequence, "MOST_ENTRIES", 16 * 8**2)
 
     def test_a_rare_step_is_still_read(self):
-        checks = quick_check(matrix=lambda t: HYPERCUBE[2 if t % 200 == 199 else t % 2])
+        checks = quick_check(matrix=lambda t: HYPERCUBE[2 if t % 200 == 199 else t % 2], steps=4096)
         assert checks["connected"].holds and checks["base_rate"].holds and checks["tau"].holds is None
 
     @pytest.mark.parametrize("dimensions, connected", [(3, True), (2, None)])
     def test_steps_that_were_not_read_may_connect_the_workers(self, dimensions, connected):
-        checks = quick_check(matrix=lambda t: HYPERCUBE[t % dimensions] * (1 - t % 40 / 999) + t % 40 / 999 * np.eye(8))
+        def at(t):
+            return HYPERCUBE[t % dimensions] * (1 - t % 40 / 999) + t % 40 / 999 * np.eye(8)
+
+        checks = quick_check(matrix=at, steps=4096)
         assert checks["connected"].holds is connected and checks["tau"].holds is None
 
     def test_an_oscillation_is_not_called_consensus_without_its_rate(self):
-        checks = quick_check(matrix=lambda t: np.roll(np.eye(8), 1 + (t % 100 == 0), 0))
+        checks = quick_check(matrix=lambda t: np.roll(np.eye(8), 1 + (t % 100 == 0), 0), steps=4096)
         assert checks["connected"].holds and checks["base_rate"].holds is None
 
 
-def test_a_period_of_more_than_half_the_steps_is_found():
+def test_a_long_period_is_found():
     order = np.random.default_rng(0).integers(3, size=700)
-    setting = Setting(matrix=lambda t: HYPERCUBE[order[t % 700]])
+    setting = Setting(matrix=lambda t: HYPERCUBE[order[t % 700]], steps=4096)
     assert len(setting.matrices) == 700 and not setting.sequence.is_sample
 
 

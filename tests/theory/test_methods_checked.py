@@ -14,6 +14,7 @@ from aldsgd.graphs import ring
 from aldsgd.method.step import Gossip
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.description import as_columns
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
@@ -22,7 +23,7 @@ from experiments.check_assumptions import main
 from experiments.shared import theory_common
 
 pytestmark = [pytest.mark.filterwarnings("ignore:assumed"), pytest.mark.filterwarnings("ignore:.*is more than 1")]
-RING = {"graph": "ring", "workers": 5}
+RING = {"graph": "ring", "workers": 5, "steps": 4096}
 
 
 @pytest.fixture(autouse=True)
@@ -116,8 +117,8 @@ def test_the_verdict_agrees_with_a_simulation_of_the_training_step(name, monkeyp
     ],
 )
 def test_the_closed_form_equals_the_unedited_code(options):
-    setting = Setting(**options)
-    assert setting.as_trained is setting and setting.has_closed_form
+    setting = Setting(**options, steps=4096)
+    assert setting.has_closed_form and (setting.closed_base is None) == ("matrix" in options)
 
 
 @pytest.mark.parametrize("order", ["released", "printed"])
@@ -131,6 +132,7 @@ def test_listing_the_orders_gives_the_rate_of_the_closed_form(order, monkeypatch
 
 @pytest.mark.parametrize("options", [{"graph": "ring", "workers": 8}, {"graph": "paper:100", "base": "matcha"}])
 def test_the_interval_of_a_sample_holds_the_exact_rate(options, monkeypatch):
+    options = options | {"steps": 4096}
     exact = check_assumptions(method="aldsgd", **options)["consensus"].low
     monkeypatch.setattr(Setting, "has_closed_form", False)
     found = check_assumptions(method="aldsgd", **options)["consensus"]
@@ -138,7 +140,7 @@ def test_the_interval_of_a_sample_holds_the_exact_rate(options, monkeypatch):
 
 
 def test_the_iteration_for_many_workers_gives_the_rate_of_the_written_map(monkeypatch):
-    found = Setting(graph="line", workers=5, graphs=2, **variant(candidates="neighbours")).led_matrices
+    (found,) = Setting(graph="line", workers=5, graphs=2, steps=4096, **variant(candidates="neighbours")).led_phases
     expected = intervals.rate_of_choices(found.choices, found.period)
     monkeypatch.setattr(intervals, "_LARGEST_DENSE", 0)
     assert intervals.rate_of_choices(found.choices, found.period) == pytest.approx(expected, rel=1e-4)
@@ -146,7 +148,7 @@ def test_the_iteration_for_many_workers_gives_the_rate_of_the_written_map(monkey
 
 def test_a_rate_of_one_inside_the_interval_is_unknown():
     def rate(p1):
-        return check_assumptions(graph="ring", workers=4, **variant(p1=p1, judge="random"))["consensus"]
+        return check_assumptions(graph="ring", workers=4, steps=4096, **variant(p1=p1, judge="random"))["random_rate"]
 
     low, high = 0.5, 3.0
     while (found := rate(middle := (low + high) / 2)).holds is not None and high - low > 1e-3:
@@ -161,16 +163,50 @@ class Clipped(ALDSGD):
         state.x = before + (state.x - before).clamp(-5, 5)
 
 
+class Cautious(ALDSGD):
+    """A memory that chooses the leaders, and also how far a worker moves."""
+
+    own, scores = {"smooth": "number"}, "smooth"
+
+    def update(self, step, state, gradients, local):
+        state.smooth[:, 0].lerp_(state.losses, 0.1)
+        before = state.x.clone()
+        yield from super().update(step, state, gradients, local)
+        state.x.lerp_(before, state.smooth)
+
+
+class Counting(ALDSGD):
+    calls = 0
+
+    def update(self, step, state, gradients, local):
+        self.calls += 1
+        yield from super().update(step, state, gradients, local)
+
+
+class CountingInState(ALDSGD):
+    """Stops mixing after 3,000 steps."""
+
+    own = {"calls": "number"}
+
+    def update(self, step, state, gradients, local):
+        state.calls += 1
+        before = state.x.clone()
+        yield from super().update(step, state, gradients, local)
+        state.x = before.where(state.calls > 3000, state.x)
+
+
 @pytest.mark.parametrize(
     "method, reason",
     [
-        (lambda: ALDSGD(DPSGD(ring(4)), judge="average"), "has a memory"),
+        (lambda: Cautious(DPSGD(ring(4))), "memory that changes its weights"),
+        (lambda: Counting(DPSGD(ring(4))), "its attribute calls"),
+        (lambda: CountingInState(DPSGD(ring(4))), "memory that changes its weights"),
         (lambda: Clipped(DPSGD(ring(4))), "not linear"),
-        (lambda: ALDSGD(DPSGD(ring(4)), p1=lambda t: 1 / (1 + t)), "keep changing"),
+        (lambda: ALDSGD(DPSGD(ring(4)), judge="average", selection="soft"), "depend on earlier steps"),
     ],
 )
 def test_a_method_without_fixed_matrices_is_unknown_and_its_base_is_not(method, reason):
-    checks = check_assumptions(method=method())
+    checks = check_assumptions(method=method(), steps=4096)
     assert checks["consensus"].holds is None and reason in checks["consensus"].value and checks["base_rate"].holds
 
 
@@ -182,23 +218,25 @@ def test_leaders_on_matrices_that_describe_no_long_run_are_unknown():
 
 
 def test_leaders_that_act_only_early_or_late_are_seen():
-    early = check_assumptions(method=ALDSGD(DPSGD(ring(4)), share=lambda t: float(t < 500)))
+    early = check_assumptions(method=ALDSGD(DPSGD(ring(4)), share=lambda t: float(t < 500)), steps=4096)
     assert early["mean_preserved"].holds is False and early["consensus"].low == pytest.approx(1 / 9)
-    late = check_assumptions(graph="ring", workers=4, **variant(timing="late", p1=3.0))
+    late = check_assumptions(graph="ring", workers=4, steps=4096, **variant(timing="late", p1=3.0))
     assert late["consensus"].holds is False
 
 
-def test_an_edit_of_matchas_probabilities_is_seen(monkeypatch):
+@pytest.mark.parametrize("clock, is_sample", [(lambda t: t % 3, False), (lambda t: t // 16, True)])
+def test_an_edit_of_matchas_draws_is_seen(clock, is_sample, monkeypatch):
     step = MATCHA.step
-    monkeypatch.setattr(MATCHA, "step", lambda self, t: step(self, t % 3))
+    monkeypatch.setattr(MATCHA, "step", lambda self, t: step(self, clock(t)))
     setting = Setting(**RING, method="matcha")
-    assert len(setting.as_trained.matrices) in (1, 3) and not setting.as_trained.is_random
+    assert setting.closed_base is None and setting.sequence.is_sample == is_sample
+    assert not setting.sequence.is_independent
 
 
 def test_the_defaults_are_those_of_the_method():
     setting = Setting(order="printed")
-    assert setting.leading.force == (0.2, 0.2) and setting.as_columns()["force_scale"] == "one"
-    assert Setting(**RING, method=f"{__name__}:Overshooting", w_n=0.1).as_columns()["w_n"] == 0.8
+    assert setting.leading.force == (0.2, 0.2) and as_columns(setting)["force_scale"] == "one"
+    assert as_columns(Setting(**RING, method=f"{__name__}:Overshooting", w_n=0.1))["w_n"] == 0.8
 
 
 @pytest.mark.parametrize(

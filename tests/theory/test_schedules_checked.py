@@ -14,7 +14,7 @@ import torch
 from scipy import sparse
 
 from aldsgd.graphs import paper_graph, ring, schedules
-from aldsgd.theory import assumptions
+from aldsgd.theory import leader_rows
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices as matrices_in_training
 from aldsgd.theory.setting import Setting
@@ -29,7 +29,7 @@ HYPERCUBE = [(np.eye(8) + np.eye(8)[np.arange(8) ^ bit]) / 2 for bit in (1, 2, 4
 
 @pytest.fixture
 def without_leaders(monkeypatch):
-    monkeypatch.setattr(assumptions, "LONGEST_PERIOD", 0)
+    monkeypatch.setattr(leader_rows, "LONGEST_PERIOD", 0)
 
 
 def ring_matrix(n):
@@ -126,16 +126,21 @@ def reusing_one_array(t, buffer=np.zeros((8, 8))):  # noqa: B008
     ],
 )
 def test_every_source_gives_the_same_sequence(source):
-    assert np.array_equal(Setting(matrix=source).matrices, HYPERCUBE)
+    assert np.array_equal(Setting(matrix=source, steps=100).matrices, HYPERCUBE)
 
 
 def test_a_warm_up_does_not_hide_a_disconnection():
-    setting = Setting(matrix=lambda t: HYPERCUBE[t % (3 if t < 50 else 2)])
+    def at(t):
+        return HYPERCUBE[t % (3 if t < 50 else 2)]
+
+    setting = Setting(matrix=map(at, itertools.count()))
     assert setting.groups.members == [[0, 1, 2, 3], [4, 5, 6, 7]] and "Earlier steps differ" in setting.notes[0]
+    connected = check_assumptions(matrix=at, steps=2000, leaders=False)["connected"]
+    assert connected.holds is False and connected.value.endswith("in steps 50 to 1999")
 
 
 def test_a_random_schedule_is_estimated_in_mean_square():
-    checks = check_assumptions(graph="matching", workers=8)
+    checks = check_assumptions(graph="matching", workers=8, steps=4096)
     assert (
         checks["base_rate"].method == "estimate"
         and 0.35 < checks["base_rate"].low < 3 / 7 < checks["base_rate"].high < 0.5
@@ -146,7 +151,7 @@ def test_a_random_schedule_is_estimated_in_mean_square():
 
 def test_the_papers_setting_contracts_over_three_steps_and_matcha_over_one():
     setting = Setting()
-    checks, matcha = check_assumptions(setting), check_assumptions(graph=ring(5), base="matcha")
+    checks, matcha = check_assumptions(setting), check_assumptions(graph=ring(5), base="matcha", steps=4096)
     assert checks["tau"].low == 3 and block_factor(setting.matrices, 2) == pytest.approx(1)
     assert checks["tau_factor"].low == pytest.approx(block_factor(setting.matrices, 3))
     assert matcha["tau"].low == 1 and matcha["tau_factor"].low == pytest.approx(matcha["rho"].low)
@@ -200,18 +205,18 @@ def test_an_instance_is_compared_with_its_own_graph():
 @pytest.mark.parametrize(
     "name, reason",
     [
-        ("lsgd", "other tensors"),
         ("choco", "compresses"),
-        ("easgd", "central model"),
-        ("mgrawa", "other tensors"),
+        ("mgrawa", "memory that changes its weights"),
+        ("dppf", "not linear"),
+        ("diloco", "momentum"),
         ("d2", "update rule"),
         ("adpsgd", "asynchronous"),
     ],
 )
 def test_averaging_that_is_not_a_sequence_of_matrices_is_unknown_with_the_reason(name, reason, capsys):
     with pytest.raises(SystemExit, match="1"):
-        main(arguments=["--method", name])
-    assert re.search(f"Consensus: +unknown, because .*{reason}", capsys.readouterr().out)
+        main(arguments=["--method", name, "--steps", "4096"])
+    assert re.search(f"Consensus: +unknown, because .*{reason}", " ".join(capsys.readouterr().out.split()))
 
 
 def test_a_graph_may_be_a_path_or_come_from_networkx_and_dropped_weights_are_named(tmp_path):
@@ -232,8 +237,10 @@ def test_the_command_names_the_groups_and_the_unused_edges(source, tmp_path, mon
 import numpy as np
 from aldsgd import Algorithm, Exchange, Gossip, Pairs, Step
 
+STEPS = [np.loadtxt(f"{t}.txt") for t in (0, 1)]
+
 def at(t):
-    return np.loadtxt(f"{t % 2}.txt")
+    return STEPS[t % 2]
 
 class Halves(Algorithm):
     def __init__(self, n):
@@ -243,7 +250,7 @@ class Halves(Algorithm):
         return Step(after=Exchange(Pairs([[(0, 1), (2, 3)]]), Gossip(0.5)))
 """)
     with pytest.raises(SystemExit, match="1"):
-        main(arguments=[*source.split(), "--graph", "ring", "--workers", "4"])
+        main(arguments=[*source.split(), "--graph", "ring", "--workers", "4", "--steps", "100"])
     connected, edges = capsys.readouterr().out.splitlines()[:2]
     assert connected.endswith("NO, there are 2 groups: {0, 1}, {2, 3}") and edges.endswith("2 of 4 unused: 0-3, 1-2")
 
@@ -276,17 +283,26 @@ def test_the_constants_of_a_saved_model_enter_the_step_size_condition(tmp_path, 
     assert float(trained["low"]) == pytest.approx(0.5 / float(trained["smoothness"]))
 
 
+def fading(t):
+    return np.eye(8) + (ring_matrix(8) - np.eye(8)) / (t + 1) ** 2
+
+
 @pytest.mark.parametrize(
-    "at, note",
+    "at, holds, text",
     [
-        (lambda t: HYPERCUBE[t % (3 if t < 800 else 2)], "Steps 896 to 1023 leave 2 groups"),
-        (lambda t: HYPERCUBE[t % 2 if t % 1000 else 2], "leave 2 groups"),
-        (lambda t: np.eye(8) + (ring_matrix(8) - np.eye(8)) / (t + 1) ** 2, "weights shrink"),
+        (lambda t: HYPERCUBE[t % (3 if t < 3000 else 2)], False, "r = 1 in steps 3002 to 4095"),
+        (lambda t: HYPERCUBE[t % 2 if t % 1000 else 2], True, "r = 0"),
+        (fading, None, "weights keep shrinking"),
     ],
 )
-def test_a_schedule_that_changes_over_time_gets_no_rate(at, note):
-    setting = Setting(matrix=at)
-    assert check_assumptions(setting)["base_rate"].holds is None and note in setting.notes[0]
+def test_a_function_of_the_step_is_judged_over_the_whole_run(at, holds, text):
+    rate = check_assumptions(matrix=at, steps=4096, leaders=False)["base_rate"]
+    assert rate.holds is holds and text in rate.value
+
+
+def test_an_iterator_whose_weights_change_gets_no_rate():
+    rate = check_assumptions(matrix=map(fading, itertools.count()))["base_rate"]
+    assert rate.holds is None and "changes over time" in rate.value
 
 
 @pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])

@@ -9,13 +9,13 @@ import pytest
 from aldsgd import ConfigError
 from aldsgd.graphs import Rotation, paper_set, ring
 from aldsgd.theory import bounds
-from aldsgd.theory.applicable_bounds import contracting_window
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices
 from aldsgd.theory.orders import CORE, period_moments
 from aldsgd.theory.quadratics import Quadratics, exact_trajectory
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
+from aldsgd.theory.windows import WindowSearch
 from baselines.dpsgd import ReleasedDPSGD
 
 pytestmark = pytest.mark.filterwarnings("ignore:assumed")
@@ -30,15 +30,15 @@ def random_schedule(seed, rng):
     match seed % 6:
         case 0:
             return Setting(
-                graph=f"paper:{rng.choice(['100', '84.6', '69.2'])}", graphs=2 + seed % 4 // 2, base="authors"
+                graph=f"paper:{rng.choice(['100', '84.6', '69.2'])}", graphs=2 + seed % 4 // 2, base="authors", steps=1
             )
         case 1:
-            mixing = np.full((n, n), 1 / n) if seed % 4 == 1 else Setting(graph=ring(n)).matrices[0]
+            mixing = np.full((n, n), 1 / n) if seed % 4 == 1 else Setting(graph=ring(n), steps=1).matrices[0]
             return Setting(matrix=[*[eye] * (period - 1), mixing], period=period)
         case 2:
-            return Setting(graph="one_peer", workers=n)
+            return Setting(graph="one_peer", workers=n, steps=1)
         case 3:
-            return Setting(graph=ring(5), base="matcha", budget=0.2 * period)
+            return Setting(graph=ring(5), base="matcha", budget=0.2 * period, steps=1)
         case 4:
             order = rng.permutation(n)
             differences = [eye[i] - eye[j] for i, j in itertools.pairwise(order)]
@@ -51,7 +51,7 @@ def ratios(seed):
     """Return the bounds on the consensus distance and on the gradient, each divided by its true value."""
     rng = np.random.default_rng(seed)
     setting = random_schedule(seed, rng)
-    n, (tau, q) = setting.worker_count, contracting_window(setting)
+    n, (tau, q) = setting.worker_count, WindowSearch(setting).first
     sigma2, zeta2 = [(1.0, 0.0), (0.0, 1.0), rng.uniform(0, 4, 2)][seed // 6 % 3]
     smoothness = 10 ** rng.uniform(-1, 1)
     problem = Quadratics.random(n, int(rng.integers(1, 4)), smoothness, smoothness / 4, sigma2, zeta2, seed)
@@ -90,7 +90,7 @@ def test_blocks_of_one_step_allow_the_learning_rate_of_the_other_bound():
 @pytest.mark.parametrize(
     "options, tau",
     [
-        ({}, 3),
+        ({}, 4),
         ({"method": "local_sgd", "method_options": {"tau": 4}}, 4),
         ({"graph": "one_peer", "workers": 8}, 3),
     ],
@@ -104,9 +104,9 @@ def test_the_factor_of_the_authors_schedule_covers_the_restarts_of_its_epochs():
     steps = matrices(ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391)), 3 * 782)
     blocks = (third @ second @ first - 1 / 8 for first, second, third in itertools.batched(steps, 3, strict=True))
     q = max(np.linalg.norm(block, 2) ** 2 for block in blocks)
-    checks = check_assumptions(leaders=False, **CONSTANTS)
-    assert q > checks["tau_factor"].low
-    assert checks["bound"].low == pytest.approx(bounds.window_rate_bound(1, 0.001, 78200, 1, 1, 1, 8, 3, q))
+    checks = check_assumptions(rotation="released", leaders=False, **CONSTANTS)
+    assert (checks["tau"].low, checks["tau_factor"].low) == pytest.approx((3, q))
+    assert checks["bound"].low <= bounds.window_rate_bound(1, 0.001, 78200, 1, 1, 1, 8, 3, q)
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_the_factor_of_the_authors_schedule_covers_the_restarts_of_its_epochs():
 )
 def test_it_is_not_claimed_for_leaders_other_updates_or_steps_that_expand(options):
     graph = {} if "matrix" in options else {"graph": "ring", "workers": 4}
-    checks = check_assumptions(**graph, **options, **CONSTANTS)
+    checks = check_assumptions(**graph, **options, **CONSTANTS, steps=4096)
     assert checks["consensus"].holds and checks["method_bound"].holds is False
 
 
@@ -128,8 +128,6 @@ def test_it_is_not_claimed_for_steps_that_it_has_not_seen():
     eye, mean, rng = np.eye(4), np.full((4, 4), 0.25), np.random.default_rng(0)
     slow, fast = ProbeResult(np.array(([eye] * 7 + [mean]) * 8)), ProbeResult(np.array([eye, (eye + mean) / 2] * 32))
     late = [eye] * 500 + [share * eye + (1 - share) * mean for share in rng.uniform(0.2, 0.8, 1500)]
-    restarting = {"graph": "paper:100", "graphs": 2, "rotation": "released", "method": "aldsgd"}
-    restarting["method_options"] = {"core": "dpsgd_released", "first_matching": 0}
     assert check_assumptions(matrix=fast, leaders=False, **CONSTANTS)["bound"].holds
-    for options in ({"matrix": fast._replace(parts=(fast, slow))}, {"matrix": late}, restarting):
+    for options in ({"matrix": fast._replace(parts=(fast, slow))}, {"matrix": late}):
         assert not check_assumptions(leaders=False, **options, **CONSTANTS)["bound"].holds

@@ -21,7 +21,10 @@ BASE_ALGORITHMS = ("dpsgd_released", "dpsgd", "matcha")
 def _check(graph: str, graphs: int, workers: int, base: str, budget: float | None) -> "Setting":
     from aldsgd.theory.setting import Setting  # which loads much of SciPy
 
-    return Setting(graph=graph, graphs=graphs, workers=workers, base=base, budget=budget)
+    # The recorded runs have the unedited code, so its closed form saves importing torch and reading a whole run.
+    options = Setting(graph=graph, graphs=graphs, workers=workers, base=base, budget=budget)
+    matrices = [step.gossip for step in options.base_steps(options.intended_graphs)]
+    return Setting(matrix=matrices, graph=options.intended_graphs, period=len(matrices), exact_weights=True)
 
 
 def schedule_of(config: RunConfig) -> "Setting":

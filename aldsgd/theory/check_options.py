@@ -1,0 +1,275 @@
+"""The options of a check of assumptions: their defaults, their validation, and the graphs that they name."""
+
+import inspect
+import numbers
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
+from aldsgd.graphs.schedules import Schedule
+from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_counts
+from aldsgd.theory.graph_input import is_schedule, load_graph
+from aldsgd.theory.mixing import EPOCHS, STEPS_PER_EPOCH, GossipStep, base_schedule
+from aldsgd.theory.sequence import LARGEST_WEIGHT, ProbeResult, check_worker_count, most_steps
+
+#: This limit on the constants of the bound keeps every product within the range of floats.
+LARGEST_CONSTANT = 1e15
+#: The limit on the workers for the checks that involve leaders.
+MOST_LED_WORKERS = 256
+BASES = {"dpsgd": "D-PSGD", "authors": "the authors' D-PSGD schedule", "matcha": "MATCHA"}
+#: The base algorithms that have a closed form, with their names as methods.
+MODELLED_BASES = {"dpsgd": "dpsgd", "authors": "dpsgd_released", "matcha": "matcha"}
+#: The fields that are arguments of ``ALDSGD``, with their names there.
+LEADER_FIELDS = {
+    "w_n": "c1",
+    "w_tau": "c2",
+    "lambda_n": "p1",
+    "lambda_tau": "p2",
+    "order": "order",
+    "force_scale": "force_scale",
+}
+#: The constants of the bound that depend on the problem, with their symbols.
+CONSTANTS = {"smoothness": "L", "sigma": "σ", "zeta": "ζ", "gap": "Δ"}
+Graph = str | os.PathLike | Topology | Schedule
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class CheckOptions:
+    """One method on one schedule. The default is AL-DSGD in the command of the authors' README.
+
+    The method is AL-DSGD if an argument of its leaders is given, or none of ``graph``, ``matrix`` and ``method``.
+    Otherwise it is ``method``, or the base algorithm. The leaders' arguments default to those of ``ALDSGD``.
+
+    Args:
+        graph: a name such as "ring", the path of a graph file, a ``Topology``, a networkx graph, or a list of these
+            that rotate. It may also be a schedule such as "one_peer". The default is the paper's 100 % graphs.
+        workers: the number of workers, for a graph whose name does not fix it.
+        graphs: how many rotating copies of ``graph`` to use: 2 in the paper's setting, otherwise 1.
+        rotation: "uniform" (A, B, C, A, ...), which is the default here and in training, or "released" (the order in
+            the authors' code, which restarts with each epoch).
+        base: the base algorithm, "dpsgd", "authors" or "matcha". The default is "authors" in the paper's setting and
+            "dpsgd" if ``graph``, ``matrix`` or ``method`` is given.
+        budget: MATCHA's communication budget in (0, 1]; 0.5 by default.
+        alpha: the weight of an edge in W = I - alpha * Laplacian. The default is the value that training uses.
+        matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, a function
+            of the step, or the result of a probe. Without ``graph``, the nonzero entries define the edges.
+        method: a synchronous method whose matrices are checked: a name, "module:Class" or an ``Algorithm``.
+        method_options: the options of a method that is given by name, such as {"tau": 4}.
+        period: the number of steps after which ``matrix`` repeats. By default, it is detected.
+        zero_below: weights below this size are not edges. By default, a solver's near-zeros are detected.
+        exact_weights: whether to check the weights as they are, without correcting rounded ones or detecting
+            near-zeros. A probe's weights are always checked in this way.
+        w_n, w_tau: the averaging weights of the lowest-loss leader and the highest-degree leader.
+        lambda_n, lambda_tau: the strengths of the pull toward these leaders.
+        order: "released" (average, then pull, as in the authors' code) or "printed" (pull, then average).
+        force_scale: in the printed order, "lr" multiplies the pull by the learning rate and "one" does not.
+        lr: the learning rate.
+        smoothness, sigma, zeta, gap, steps: L, sigma, zeta, F(start) - min F and K in the convergence bound. The first
+            four have no default. A method, or a function of the step, is judged over a run of K steps.
+
+    Raises:
+        ConfigError: a value is impossible, or two values contradict each other.
+    """
+
+    graph: Graph | Sequence[Graph] | None = None
+    workers: int | None = None
+    graphs: int | None = None
+    rotation: str | None = None
+    base: str | None = None
+    budget: float | None = None
+    alpha: float | None = None
+    matrix: Any = None
+    method: str | Algorithm | None = None
+    method_options: Mapping[str, Any] | None = None
+    period: int | None = None
+    zero_below: float | None = None
+    exact_weights: bool = False
+    w_n: float | None = None
+    w_tau: float | None = None
+    lambda_n: float | None = None
+    lambda_tau: float | None = None
+    order: str | None = None
+    force_scale: str | None = None
+    lr: float = 0.4
+    smoothness: float | None = None
+    sigma: float | None = None
+    zeta: float | None = None
+    gap: float | None = None
+    steps: int = EPOCHS * STEPS_PER_EPOCH
+
+    def __post_init__(self) -> None:
+        for name in self.given("w_n", "w_tau", "lambda_n", "lambda_tau", "alpha", "zero_below"):
+            self._check_number(name, 0, LARGEST_WEIGHT)
+        for name in self.given(*CONSTANTS):
+            self._check_number(name, 1 / LARGEST_CONSTANT if name == "smoothness" else 0, LARGEST_CONSTANT)
+        self._check_number("lr", 1 / LARGEST_CONSTANT, LARGEST_WEIGHT)
+        self._check_number("steps", 1, LARGEST_CONSTANT)
+        checked_counts(self.given("steps", "graphs", "workers", "period"))
+        if self.workers is not None:
+            self._check_matcha_size(self.workers)
+            check_worker_count(self.workers)
+        checked_choice("base algorithm", self.base_name, BASES)
+        if self.order is not None:
+            checked_choice("order", self.order, ("released", "printed"))
+        if self.force_scale is not None:
+            checked_choice("force scale", self.force_scale, ("lr", "one"))
+            if (self.order or (self.method_options or {}).get("order")) != "printed":
+                raise ConfigError("the force scale only applies to the printed order: add --order printed")
+        self._check_source()
+        if self.budget is not None and self.base_name != "matcha":
+            raise ConfigError(f"a budget only applies to MATCHA: {self._advice_on_budget()}")
+
+    def _advice_on_budget(self) -> str:
+        if self.method == "matcha":
+            return "beside --method-option, write it as --method-option budget=X"
+        has_base = self.has_modelled_base and self.method in (None, "aldsgd")
+        return "add --base matcha" if has_base and self.base is None else "leave out --budget"
+
+    def given(self, *names: str) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in names if getattr(self, name) is not None}
+
+    def _check_source(self) -> None:
+        """Check that the options name one source of the matrices."""
+        if self.matrix is not None and (self.method is not None or self.named_schedule is not None):
+            raise ConfigError("a method or a schedule has its own matrices: leave out --matrix")
+        if self.named_schedule is not None and (self.graphs or len(self._listed_graphs)) > 1:
+            raise ConfigError("a schedule does not rotate with other graphs: give one --graph, and leave out --graphs")
+        if self.method_options and not isinstance(self.method, str):
+            raise ConfigError("--method-option needs a --method by name")
+        flags = {*self._leader_arguments, *self.given("budget"), *["core"] * (self.base is not None)}
+        if self.method == "aldsgd" and (twice := sorted(flags & set(self.method_options or {}))):
+            raise ConfigError(f"{twice[0]} is given twice: leave out its --method-option")
+        if self.method not in (None, "aldsgd") and self.base is not None:
+            raise ConfigError("only AL-DSGD has a --base: leave it out")
+        if not self.has_modelled_base and (self.alpha is not None or self.base_name != "dpsgd"):
+            raise ConfigError("these matrices replace alpha and the base algorithm: leave out --alpha and --base")
+        if self.matrix is None and (self.given("period", "zero_below") or self.exact_weights):
+            raise ConfigError(
+                "a method's matrices are read off its code: leave out --period, --zero-below and --exact-weights"
+            )
+
+    def _check_number(self, name: str, least: float, most: float) -> None:
+        value = getattr(self, name)
+        is_number = isinstance(value, numbers.Real)
+        if not (is_number and least <= value <= most):
+            raise ConfigError(f"{name} must be a number from {least:g} to {most:g}, not {brief(value)}")
+
+    @property
+    def _uses_default_graph(self) -> bool:
+        return not self.given("graph", "matrix", "method")
+
+    @property
+    def _listed_graphs(self) -> list[Any]:
+        if isinstance(self.graph, list | tuple):
+            return list(self.graph)
+        return [] if self.graph is None else [self.graph]
+
+    @property
+    def named_schedule(self) -> str | Schedule | None:
+        return next(filter(is_schedule, self._listed_graphs), None)
+
+    @property
+    def _leader_arguments(self) -> dict[str, Any]:
+        return {LEADER_FIELDS[name]: value for name, value in self.given(*LEADER_FIELDS).items()}
+
+    @property
+    def _is_aldsgd_on_base(self) -> bool:
+        """Whether the method is AL-DSGD, and none of its own options concerns the base algorithm."""
+        if self.method is None:
+            return self._uses_default_graph or bool(self._leader_arguments)
+        options = self.method_options or {}
+        of_base = ("core", "budget") if options.get("core") in MODELLED_BASES.values() else ()
+        return self.method == "aldsgd" and set(options) <= {*defaults_of_aldsgd(), "timing", *of_base}
+
+    def _of_base(self, field: str, option: str) -> Any:
+        """Return a field about the base algorithm, or else the option of AL-DSGD with the same meaning."""
+        value = getattr(self, field)
+        return (self.method_options or {}).get(option) if value is None and self._is_aldsgd_on_base else value
+
+    @property
+    def has_custom_method(self) -> bool:
+        """Whether the base algorithm is only known once the method has been built."""
+        is_modelled = self.method in MODELLED_BASES.values() and not self.method_options
+        return not (self.method is None or is_modelled or self._is_aldsgd_on_base)
+
+    @property
+    def has_modelled_base(self) -> bool:
+        """Whether the options name a base algorithm that has a closed form, which the code may or may not equal."""
+        return self.matrix is None and self.named_schedule is None and not self.has_custom_method
+
+    @property
+    def base_name(self) -> str:
+        name = self._of_base("base", "core")
+        if name is None and self.method in ("dpsgd_released", "matcha") and self.has_modelled_base:
+            name = str(self.method)
+        if name is None:
+            return "authors" if self._uses_default_graph else "dpsgd"
+        return "authors" if name == "dpsgd_released" else name  # the name that training uses
+
+    @property
+    def matcha_budget(self) -> float:
+        return 0.5 if (budget := self._of_base("budget", "budget")) is None else budget
+
+    @property
+    def rotation_name(self) -> str:
+        return self.rotation or "uniform"
+
+    def load_graphs(self, workers: int | None) -> tuple[Topology, ...]:
+        default = "ring" if self.method is not None and workers not in (None, 8) else "paper:100"
+        given = [default] if self.graph is None else self._listed_graphs
+        graphs = as_graphs([load_graph(graph, workers) for graph in given], allow_disconnected=True)
+        count = self.graphs or (2 if self._uses_default_graph else len(graphs))
+        self._check_size(count, graphs[0].n)
+        if count == len(graphs):
+            return graphs
+        if len(graphs) > 1:
+            raise ConfigError(f"{len(graphs)} graphs are listed, but --graphs is {count}: leave out --graphs")
+        if isinstance(given[0], str) and given[0].startswith("paper:"):
+            return parse_set(given[0], count)
+        return dynamic_set(graphs[0], count)
+
+    def _check_matcha_size(self, workers: int) -> None:
+        if "matcha" in (self.base_name, self.method) and workers > MOST_MATCHA_WORKERS:
+            raise ConfigError(f"the check of MATCHA needs 2 to {MOST_MATCHA_WORKERS} workers, not {workers}")
+
+    def _check_size(self, graphs: int, workers: int) -> None:
+        self._check_matcha_size(workers)
+        if workers <= MOST_LED_WORKERS:
+            return
+        most_graphs = most_steps(workers) // (2 if self.base_name == "authors" else 1)
+        if graphs > most_graphs:
+            raise ConfigError(f"the check takes up to {most_graphs} rotating graphs of {workers} workers, not {graphs}")
+
+    def base_steps(self, graphs: Sequence[Topology]) -> list[GossipStep]:
+        """Return one period of the closed form of the unedited base algorithm on these graphs."""
+        return base_schedule(
+            graphs,
+            self.base_name,
+            rotation=self.rotation_name,
+            budget=self.matcha_budget,
+            alpha=self.alpha,
+            steps_per_epoch=STEPS_PER_EPOCH,
+        )
+
+    @property
+    def probed(self) -> ProbeResult | None:
+        """What a probe observed, if the matrices come from one."""
+        return self.matrix if isinstance(self.matrix, ProbeResult) else None
+
+    @property
+    def has_exact_weights(self) -> bool:
+        return self.exact_weights or self.probed is not None
+
+    @property
+    def method_name(self) -> str:
+        return self.method or "" if isinstance(self.method, str | None) else type(self.method).__name__
+
+
+def defaults_of_aldsgd() -> dict[str, Any]:
+    """Return the default of each argument of ``ALDSGD`` other than its base algorithm."""
+    return {name: each.default for name, each in inspect.signature(ALDSGD).parameters.items() if name != "core"}

@@ -1,0 +1,100 @@
+"""Describe the setting of a check, with every default filled in: as lines of text, and as the columns of a table."""
+
+from aldsgd.support.errors import amount, plain
+from aldsgd.theory.check_options import BASES, CONSTANTS, LEADER_FIELDS
+from aldsgd.theory.mixing import distinct
+from aldsgd.theory.rounding import in_full
+from aldsgd.theory.setting import Setting
+
+
+def describe(setting: Setting) -> list[str]:
+    """Return one line per topic."""
+    constants = [f", {CONSTANTS[name]} = {value:g}" for name, value in setting.given(*CONSTANTS).items()]
+    return [
+        f"Graph:    {_describe_graphs(setting)}",
+        f"Base:     {_describe_base(setting)}",
+        f"Leaders:  {_describe_leaders(setting)}",
+        f"Bound:    η = {in_full(setting.lr)}, K = {setting.steps}{''.join(constants)}",
+    ]
+
+
+def as_columns(setting: Setting) -> dict[str, str | float]:
+    """Return the options by name. An option that does not apply is empty."""
+    constants = ("lr", "steps", *CONSTANTS)
+    return {
+        "graph": "; ".join(_graph_names(setting)),
+        "workers": setting.worker_count,
+        "graphs": max(len(setting.intended_graphs), 1),
+        "rotation": setting.rotation_name if len(setting.intended_graphs) > 1 else "",
+        "base": setting.base_name,
+        "budget": setting.matcha_budget if setting.base_name == "matcha" else "",
+        "alpha": "; ".join(dict.fromkeys(map(in_full, _alphas(setting)))),
+        "matrix": "" if setting.matrix is None else "custom",
+        **dict.fromkeys(LEADER_FIELDS, ""),
+        **setting.leader_options,
+        **({} if setting.leader_options.get("order") == "printed" else {"force_scale": ""}),
+        **dict.fromkeys(constants, ""),
+        **setting.given(*constants),
+        "algorithm": setting.method_name,
+        "method_options": "; ".join(f"{name}={value}" for name, value in (setting.method_options or {}).items()),
+        "period": "" if setting.sequence.is_sample or setting.obstacle else len(setting.matrices),
+        "zero_below": "" if setting.zero_below is None else setting.zero_below,
+        "exact_weights": "yes" if setting.has_exact_weights else "",
+    }
+
+
+def _alphas(setting: Setting) -> list[float]:
+    return [step.alpha for step in distinct(setting.closed_base or [])]
+
+
+def _graph_names(setting: Setting) -> list[str]:
+    if (schedule := setting.named_schedule) is not None:
+        return [schedule if isinstance(schedule, str) else schedule.name]
+    return [graph.name for graph in setting.intended_graphs] or ["given by W"]
+
+
+def _describe_graphs(setting: Setting) -> str:
+    graphs = setting.intended_graphs
+    edge_counts = [len(graph.edges) for graph in graphs] or [len(setting.used_edges)]
+    facts = [amount(setting.worker_count, "worker")]
+    if all(name.isdecimal() for name in setting.worker_names):
+        first = min(setting.worker_names, key=int)
+        facts[0] += f" numbered from {first}" if first != "0" else ""
+    if len(set(edge_counts)) == 1:
+        facts.append(amount(edge_counts[0], "edge") + (" each" if len(graphs) > 1 else ""))
+    else:
+        facts.append(f"{min(edge_counts)} to {max(edge_counts)} edges")
+    if len(graphs) > 1:
+        facts.append("rotating as in the authors' code" if setting.rotation_name == "released" else "rotating")
+    outside = f", but {amount(len(setting.outside_edges), 'other edge')} in use" if setting.outside_edges else ""
+    return f"{', '.join(map(plain, _graph_names(setting)))} ({', '.join(facts)}){outside}"
+
+
+def _describe_base(setting: Setting) -> str:
+    if setting.obstacle:
+        return f"none, because {setting.obstacle}"
+    base = BASES[setting.base_name]
+    if setting.closed_base is not None:
+        alphas = ", ".join(dict.fromkeys(f"{alpha:.4g}" for alpha in _alphas(setting)))
+        budget = f" with budget {setting.matcha_budget:g}" if setting.base_name == "matcha" else ""
+        return f"{base}{budget}, α = {alphas if setting.alpha is None else in_full(setting.alpha)}"
+    if setting.has_custom_method and setting.base_reading is not None:
+        base = plain(type(setting.base_reading.method).__name__ if setting.has_leaders else setting.method_name)
+    if len(setting.phases) > 1:
+        return f"{base} with different matrices W in {len(setting.phases)} phases"
+    if setting.sequence.is_sample:
+        return f"{base} with a sample of {len(setting.matrices)} matrices W"
+    matrices = "a fixed W" if len(setting.matrices) == 1 else f"a sequence of {len(setting.matrices)} matrices W"
+    return f"{base} with {matrices} (α = 1 stands for these weights)"
+
+
+def _describe_leaders(setting: Setting) -> str:
+    if not setting.leader_options:
+        return f"those of {plain(setting.method_name)}"
+    c1, c2, p1, p2, order, scale = setting.leader_options.values()
+    pull = {"one": ", pull not scaled", "lr": ", pull scaled by η"}[scale] if order == "printed" else ""
+    when = " at step 0" if setting.has_leaders and setting.algorithm.tells_time else ""
+    return (
+        f"w_N = {c1:g}, w_τ = {c2:g}, λ_N = {p1:g}, λ_τ = {p2:g}{when}, {order} order{pull}; "
+        f"total weight ω = {sum(setting.leading.weights[1:]):.4g}"
+    )

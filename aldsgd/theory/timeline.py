@@ -1,0 +1,202 @@
+"""Read what a method or a schedule does at each step of a run, and cut the run into phases.
+
+Equal steps are of the same *kind*. A step's *form* is what remains of it without its random parts, such as MATCHA's
+edges. In a phase, the kinds repeat, or only the forms do (a random phase), or neither does (the weights keep changing).
+"""
+
+from collections.abc import Callable, Hashable, Sequence
+from itertools import pairwise
+from typing import Any, NamedTuple, Protocol
+
+import numpy as np
+
+#: At least so many steps are read, so that a short run shows its period too.
+LEAST_STEPS = 4096
+#: A phase with fewer steps, such as one final all-reduce, has no long run of its own.
+BRIEF = 64
+#: Steps that would form more phases count as one phase without a period.
+MOST_PHASES = 16
+#: The total size of the steps after which the reading ends if the rest looks the same, and after which it ends anyway.
+#: A step of a new kind counts ``NEW_KIND`` times, because it has to be built, compared and kept.
+READING_BUDGETS, NEW_KIND = (2**27, 2**30), 32
+#: So many steps are compared with the last phase if the rest of the run is not read.
+SPOT_CHECKS = 128
+
+
+class Phase(NamedTuple):
+    """Consecutive steps of a run.
+
+    Attributes:
+        steps: Their numbers.
+        period: The number of steps after which their kinds repeat; 0 if they do not. A brief phase is its own period.
+        rhythm: The same for their forms.
+    """
+
+    steps: range
+    period: int
+    rhythm: int
+
+
+class _HasSteps(Protocol):
+    @property
+    def steps(self) -> range | None: ...
+
+
+class Timeline(NamedTuple):
+    """The steps of a run.
+
+    Attributes:
+        kinds: The different steps, in the order in which they first appear.
+        ids: The position in ``kinds`` of each step that was read. Any later steps of the run were only sampled.
+        phases: The phases, which together are the whole run.
+    """
+
+    kinds: list[Any]
+    ids: list[int]
+    phases: list[Phase]
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """A sentence on the steps that were not read, if there are any."""
+        unread = range(len(self.ids), self.phases[-1].steps.stop)
+        return (f"Only a sample of {name_steps(unread)} was read.",) if unread else ()
+
+    def first_times(self, steps: range) -> list[int]:
+        """Return the first of these steps of each kind."""
+        _, places = np.unique(self.ids[steps.start : steps.stop], return_index=True)
+        return sorted((steps.start + places).tolist())
+
+
+def name_steps(steps: range) -> str:
+    return f"step {steps[0]}" if len(steps) == 1 else f"steps {steps[0]} to {steps[-1]}"
+
+
+def long_run[P: _HasSteps](phases: Sequence[P]) -> P:
+    """Return the last phase that is not brief."""
+    return next((phase for phase in reversed(phases) if phase.steps is None or len(phase.steps) >= BRIEF), phases[-1])
+
+
+def read_timeline(
+    step_at: Callable[[int], Any], steps: int, *, form_of: Callable[[Any], Hashable], size: int
+) -> Timeline:
+    """Read a run of so many steps.
+
+    Args:
+        step_at: t -> a hashable description of step t.
+        size: How much work it is to read one step, as about the length of its text.
+    """
+    reader = _Reader(step_at, form_of)
+    for budget in READING_BUDGETS:
+        reader.read(steps, budget // size)
+        phases = _find_phases(np.array(reader.ids), np.array(reader.form_ids)[reader.ids])
+        if len(reader.ids) >= steps:
+            break
+        last = phases[-1]
+        if len(last.steps) >= BRIEF and reader.continues(last, range(len(reader.ids), steps)):
+            phases[-1] = last._replace(steps=range(last.steps.start, steps))
+            break
+    else:
+        phases.append(Phase(range(len(reader.ids), steps), 0, 0))
+    if len(phases) > 1 and len(reader.ids) > steps:  # what changes after the end of the run does not count
+        phases = _find_phases(np.array(reader.ids[:steps]), np.array(reader.form_ids)[reader.ids[:steps]])
+    return Timeline(list(reader.kinds), reader.ids, phases)
+
+
+class _Reader:
+    def __init__(self, step_at: Callable[[int], Any], form_of: Callable[[Any], Hashable]) -> None:
+        self.step_at, self.form_of = step_at, form_of
+        self.kinds: dict[Hashable, int] = {}
+        self.forms: dict[Hashable, int] = {}
+        self.ids: list[int] = []
+        self.form_ids: list[int] = []  # of each kind
+        self._by_identity: dict[int, int] = {}  # most methods return the same objects, whose hashes take long
+
+    def read(self, steps: int, budget: int) -> None:
+        for t in range(len(self.ids), max(steps, LEAST_STEPS)):
+            if t >= LEAST_STEPS // 4 and t + NEW_KIND * len(self.kinds) > budget:
+                return
+            try:
+                step = self.step_at(t)
+            except Exception:
+                if t < steps:
+                    raise
+                return  # a schedule may end with its run
+            kind = self._by_identity.get(id(step))
+            if kind is None:
+                kind = self.kinds.setdefault(step, len(self.kinds))
+                if kind == len(self.form_ids):
+                    self._by_identity[id(step)] = kind
+                    self.form_ids.append(self.forms.setdefault(self.form_of(step), len(self.forms)))
+            self.ids.append(kind)
+
+    def continues(self, phase: Phase, later: range) -> bool:
+        """Return whether a sample of the later steps, with the last ones, follows the pattern of a phase."""
+        if not phase.rhythm:
+            return True
+        drawn = np.random.default_rng(0).integers(later.start, later.stop, SPOT_CHECKS).tolist()
+        for t in (*drawn, *later[-BRIEF:]):
+            kind = self.ids[phase.steps[(t - phase.steps.start) % (phase.period or phase.rhythm)]]
+            step = self.step_at(t)
+            if phase.period and self.kinds.get(step) != kind:
+                return False
+            if self.forms.get(self.form_of(step)) != self.form_ids[kind]:
+                return False
+        return True
+
+
+def _find_phases(kinds: np.ndarray, forms: np.ndarray) -> list[Phase]:
+    phases = []
+    for steps, rhythm in _split(forms, range(len(forms))):
+        for part, period in _split(kinds, steps) if rhythm else [(steps, 0)]:
+            is_listed = not period and len(part) < BRIEF
+            phases.append(Phase(part, len(part), len(part)) if is_listed else Phase(part, period, rhythm))
+    return phases
+
+
+def _split(ids: np.ndarray, steps: range) -> list[tuple[range, int]]:
+    """Cut steps into stretches, each with its period or 0. The longest periodic stretches are taken first."""
+    stretches: list[tuple[range, int]] = []
+    waiting = [steps]
+    while waiting:
+        rest = waiting.pop()
+        found, period = _longest_stretch(ids, rest)
+        # Random steps repeat by chance, but not for long.
+        if found != rest and len(found) < max(BRIEF, len(rest) // 16):
+            found, period = rest, 0
+        stretches.append((found, period))
+        waiting += filter(None, [range(rest.start, found.start), range(found.stop, rest.stop)])
+        if len(stretches) + len(waiting) > MOST_PHASES:
+            return [(steps, 0)]
+    stretches.sort(key=lambda stretch: stretch[0].start)
+    for k, j in pairwise(range(len(stretches))):  # steps that fit both patterns belong to the earlier one
+        (earlier, period), (later, later_period) = stretches[k], stretches[j]
+        end = earlier.stop
+        while period and end < later.stop - max(2 * later_period, 1) and ids[end] == ids[end - period]:
+            end += 1
+        stretches[k], stretches[j] = (range(earlier.start, end), period), (range(end, later.stop), later_period)
+    return stretches
+
+
+def _longest_stretch(ids: np.ndarray, steps: range) -> tuple[range, int]:
+    """Return the longest periodic stretch through any of eight evenly spaced steps, and its period."""
+    best = range(0), 0
+    for anchor in steps[:: len(steps) // 8 + 1]:
+        if anchor not in best[0]:
+            length, period = _periodic_prefix(ids[anchor : steps.stop].tolist())
+            start = anchor
+            while period and start > steps.start and ids[start - 1] == ids[start - 1 + period]:
+                start -= 1
+            best = max(best, (range(start, anchor + length), period), key=lambda stretch: len(stretch[0]))
+    return best
+
+
+def _periodic_prefix(ids: list[int]) -> tuple[int, int]:
+    """Return the length and the period of the longest prefix that holds two periods, from its longest border."""
+    borders, border, found = [0] * len(ids), 0, (0, 0)
+    for end in range(1, len(ids)):
+        while border and ids[end] != ids[border]:
+            border = borders[border - 1]
+        borders[end] = border = border + (ids[end] == ids[border])
+        if 2 * border > end:
+            found = end + 1, end + 1 - border
+    return found

@@ -1,0 +1,58 @@
+"""The result of checking one assumption, and how numbers become a verdict and its text."""
+
+import math
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import numpy as np
+
+from aldsgd.theory.contraction import BELOW_ONE
+
+#: Sums and mirrored entries may differ by this much, so that a W written with seven digits passes.
+TOLERANCE = 1e-6
+TOO_LARGE = "the sequence is too large for this check"
+TOO_FEW_STEPS = "too few steps were read"
+
+
+class Result(NamedTuple):
+    """The fields of a ``Check`` that are computed. ``high`` is None for a single number."""
+
+    value: str
+    holds: bool | None
+    low: float = math.nan
+    high: float | None = None
+    method: str = "exact"
+
+    @property
+    def largest(self) -> float:
+        return self.low if self.high is None else self.high
+
+
+def undefined(reason: str, holds: bool | None = None) -> Result:
+    return Result(f"none: {reason}", holds, method="none")
+
+
+def format_number(value: float) -> str:
+    """Round to three digits, or to as many as it takes to show on which side of 1 the value lies."""
+    digits = 3
+    value = 0.0 if abs(value) < 1e-12 else value
+    while digits < 9 and float(f"{value:.{digits}g}") == 1 and abs(value - 1) > 1 - BELOW_ONE:
+        digits += 1
+    return f"{value:.{digits}g}"
+
+
+def as_rate(low: float, high: float, method: str) -> Result:
+    """Judge a rate, or an interval for it. The verdict is unknown if 1 lies inside."""
+    if math.isnan(low) or math.isinf(high):
+        return undefined("the computation of r did not converge")
+    holds = True if high < BELOW_ONE else False if low >= BELOW_ONE else None
+    if format_number(low) == format_number(high):
+        return Result(f"r = {format_number(low)}", holds, low, high, method)
+    return Result(f"{format_number(low)} ≤ r ≤ {format_number(high)}", holds, low, high, method)
+
+
+def largest_error(differences: Iterable[np.ndarray], *, is_sample: bool = False) -> Result:
+    """Judge differences that should be zero. A sample can show that one is not, but not that all are."""
+    error = max(float(np.abs(difference).max()) for difference in differences)
+    method = "estimate" if is_sample and error <= TOLERANCE else "exact"
+    return Result(f"largest error {format_number(error)}", error <= TOLERANCE, error, method=method)
