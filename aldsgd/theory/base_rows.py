@@ -11,7 +11,14 @@ from aldsgd.theory.check_options import MOST_LED_WORKERS
 from aldsgd.theory.consensus import contraction_rate, one_step_factor, steps_to_exact_consensus
 from aldsgd.theory.contraction import BELOW_ONE, Contraction
 from aldsgd.theory.orders import CORE
-from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, check_sampled_rate, join_phases, worst_phase
+from aldsgd.theory.phase_rows import (
+    PhaseResult,
+    check_connectivity,
+    check_sampled_rate,
+    join_phases,
+    only_averages,
+    worst_phase,
+)
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import groups_of_matrices
@@ -126,11 +133,7 @@ def _check_rate(setting: Setting, phase: MixingSequence, rows: Result) -> Result
         return undefined(TOO_FEW_STEPS)
     if len(groups_of_matrices(matrices).sources) > 1:
         return undefined("the workers do not reach consensus", False)
-    # If every worker keeps a share of its own model and no weight is negative, one group that reaches all others is
-    # enough (Moreau, 2005). Without the first condition, the models may oscillate.
-    if matrices.min() > -1e-12 and (matrices.diagonal(axis1=1, axis2=2) > 0).all():
-        return Result("r < 1", True, 0.0, 1.0, "bounds")
-    return undefined(TOO_LARGE)
+    return Result("r < 1", True, 0.0, 1.0, "bounds") if only_averages(matrices) else undefined(TOO_LARGE)
 
 
 def check_closed_rate(contraction: Contraction, weights: tuple[float, float, float]) -> Result:

@@ -13,7 +13,7 @@ from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.samples import stationary_rate, weakens, window_rate
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import long_run, name_steps
-from aldsgd.theory.verdicts import TOO_FEW_STEPS, Result, as_rate, undefined
+from aldsgd.theory.verdicts import TOO_FEW_STEPS, Result, as_rate, format_number, undefined
 
 #: A phase that may multiply the consensus distance by more than this is not made up for by a later one.
 LARGEST_GROWTH = 1e6
@@ -69,7 +69,18 @@ def check_sampled_rate(sample: MixingSequence) -> Result:
         low, high = (lows[-1], highs[-1]) if lows[-1] > 2 - BELOW_ONE else (min(lows), max(highs))
     if is_split:  # such groups keep their difference, whatever rounding or sampling suggests
         low, high = max(low, 1.0), max(high, 1.0)
+    elif high >= BELOW_ONE and not sample.drifts and only_averages(matrices):
+        return Result(f"{format_number(min(low, 1.0))} ≤ r < 1", True, min(low, 1.0), 1.0, "estimate")
     return as_rate(low, high, "estimate")
+
+
+def only_averages(matrices: np.ndarray) -> bool:
+    """Return whether no weight is negative, and every worker keeps a share of its own model.
+
+    One group that reaches all others again and again then gives consensus (Moreau, 2005). Without the second condition,
+    the models may oscillate.
+    """
+    return bool(matrices.min() > -1e-12 and (matrices.diagonal(axis1=1, axis2=2) > 0).all())
 
 
 def in_steps(result: Result, steps: range | None) -> Result:

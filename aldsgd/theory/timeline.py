@@ -146,10 +146,13 @@ class _Reader:
 
 def _find_phases(kinds: np.ndarray, forms: np.ndarray) -> list[Phase]:
     phases = []
-    for steps, rhythm in _split(forms, range(len(forms))):
-        for part, period in _split(kinds, steps) if rhythm else [(steps, 0)]:
-            is_listed = not period and len(part) < BRIEF
-            phases.append(Phase(part, len(part), len(part)) if is_listed else Phase(part, period, rhythm))
+    for stretch, period in _split(kinds, range(len(kinds))):
+        for steps, rhythm in [(stretch, period)] if period else _split(forms, stretch):
+            # The forms may reveal a periodic phase that was too short to be found among random steps.
+            repeating, own = (steps, period) if period else _longest_stretch(kinds, steps)
+            if repeating != steps:
+                own = len(steps) if len(steps) < BRIEF else 0
+            phases.append(Phase(steps, own, own or rhythm))
     return phases
 
 

@@ -337,7 +337,7 @@ def test_worst_case_bounds_are_close_to_those_of_the_semidefinite_solver(level, 
     "options", [{"graph": "paper:53.8"}, {"graph": "paper:100", "base": "matcha", "order": "printed"}, {}]
 )
 def test_the_estimate_is_close_to_the_exact_value(monkeypatch, options):
-    setting = Setting(**options)
+    setting = Setting(**options, steps=4096)
     weights, alphas = setting.leading.weights, (None, 2.5 * setting.schedule[0].alpha)
     exact = contraction.Contraction(setting.schedule, setting.leading.force)
     expected = [exact.rate(weights, alpha) for alpha in alphas]

@@ -7,9 +7,9 @@ from dataclasses import replace
 import numpy as np
 import pytest
 import torch
+from aldsgd.baselines.discovery import METHODS
 
 from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, Exchange, Gossip, Pairs, Step
-from aldsgd.baselines.discovery import METHODS
 from aldsgd.graphs import ring
 from aldsgd.method.step import Given
 from aldsgd.theory import led_matrices, timeline
@@ -201,7 +201,12 @@ VARIANTS = {
     "diverges for a while": (lambda: changing(DPSGD, range(200, 500), heavier), None, True, False),
     "pauses": (lambda: changing(DPSGD, range(LATE, LATE + 20), lambda *_: Step()), True, True, True),
     "one biased step": (lambda: changing(DPSGD, range(3, 4), lambda *_: BIASED), True, False, False),
-    "mixes rarely": (lambda: changing(DPSGD, range(LATE, 10**6), lambda s, t: Step() if t % 8 else s), True, True, True),
+    "mixes rarely": (
+        lambda: changing(DPSGD, range(LATE, 10**6), lambda s, t: Step() if t % 8 else s),
+        True,
+        True,
+        True,
+    ),
     "MATCHA splits": (lambda: changing(MATCHA, range(LATE, 10**6), lambda *_: HALVES), False, True, None),
     "stops in its update": (lambda: Stopping(ring(WORKERS)), False, True, None),
     "leaders overshoot": (lambda: ALDSGD(DPSGD(ring(4)), p1=lambda t: 0.2 + 2.8 * (t >= LATE)), False, False, False),

@@ -7,6 +7,7 @@ import re
 import numpy as np
 import pytest
 import torch
+from scipy.optimize import brentq
 
 from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError
 from aldsgd.al_dsgd import Averaging
@@ -14,8 +15,10 @@ from aldsgd.graphs import ring
 from aldsgd.method.step import Gossip
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.contraction import Contraction
 from aldsgd.theory.description import as_columns
 from aldsgd.theory.gossip import BareStepper
+from aldsgd.theory.orders import Leading
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.training.settings import Settings
@@ -147,12 +150,10 @@ def test_the_iteration_for_many_workers_gives_the_rate_of_the_written_map(monkey
 
 
 def test_a_rate_of_one_inside_the_interval_is_unknown():
-    def rate(p1):
-        return check_assumptions(graph="ring", workers=4, steps=4096, **variant(p1=p1, judge="random"))["random_rate"]
-
-    low, high = 0.5, 3.0
-    while (found := rate(middle := (low + high) / 2)).holds is not None and high - low > 1e-3:
-        low, high = (middle, high) if found.holds else (low, middle)
+    options = {"graph": "ring", "workers": 4, "steps": 4096}
+    closed = Setting(**options, method="aldsgd").schedule
+    p1 = brentq(lambda p1: Contraction(closed).rate(Leading.released(0.3, 0.1, p1, 0.2).weights) - 1, 0.5, 3.0)
+    found = check_assumptions(**options, **variant(p1=p1, judge="random"))["random_rate"]
     assert found.holds is None and found.low < 1 < found.high
 
 
