@@ -13,7 +13,7 @@ an option of the leaders puts AL-DSGD on top.
 Examples:
     python -m experiments.check_assumptions
     python -m experiments.check_assumptions --report review.html
-    python -m experiments.check_assumptions --method aldsgd --method-option selection=soft
+    python -m experiments.check_assumptions --method aldsgd --selection soft
     python -m experiments.check_assumptions --graph paper:100:A --base authors
     python -m experiments.check_assumptions --matrix even.csv --matrix odd.csv --graph ring
     python -m experiments.check_assumptions --probe my_code:setup --workers 8
@@ -49,6 +49,7 @@ from experiments.cli.checker_inputs import (
     matrix_source,
     method_option,
     run_probe,
+    with_method_options,
 )
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_output import (
@@ -65,6 +66,7 @@ from experiments.cli.checker_table import assumed
 from experiments.running.command import Session, command
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Parser
+from experiments.running.run_options import add_method_options
 from experiments.running.short_help import USAGE, Help, main_help
 
 #: Options that take a number, as (flags, field of Setting, help).
@@ -117,16 +119,25 @@ def build_parser() -> Parser:
         "average(x, step) that uses torch.distributed, or mpi4py if you start this command with mpirun",
     )
     add("--timeout", type=float, metavar="S", help="seconds without progress after which a probe ends (default: 60)")
-    add("--method", metavar="NAME", help="a synchronous method by name, or your own as module:Class")
+    add(
+        "--method",
+        metavar="NAME",
+        help="a synchronous method by name, or your own as module:Class; it takes the options of experiments.run",
+    )
     add(
         "--method-option",
         dest="method_options",
         action="append",
         type=method_option,
         metavar="NAME=VALUE",
-        help="an option of that method, such as tau=4; may be repeated",
+        help="an option of that method whose own flag this command uses otherwise; may be repeated",
     )
-    add("--period", type=int, metavar="N", help="steps after which --matrix or --probe repeats (default: detected)")
+    add(
+        "--period",
+        type=int,
+        metavar="N",
+        help="steps after which --matrix or --probe repeats (default: detected), or the option of the method",
+    )
     add("--zero-below", type=float, metavar="X", help="smaller weights are not edges (default: detected)")
     add("--exact-weights", action="store_true", help="check the weights as they are, without correcting rounded ones")
 
@@ -276,7 +287,8 @@ def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, w
 
 
 def main(_session: Session | None = None, arguments: list[str] | None = None) -> None:
-    options = vars(build_parser().parse_args(arguments))
+    add_method_options(parser := build_parser(), arguments)
+    options = with_method_options(parser.parse_args(arguments))
     output_format, figure = options.pop("format"), options.pop("figure")
     report = options.pop("report")
     full, strict = options.pop("full", False), options.pop("strict", False)
@@ -295,8 +307,6 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
             return
     elif files:
         options["matrix"] = matrix_source(files)
-    if "method_options" in options:
-        options["method_options"] = dict(options["method_options"])
 
     setting, notes = Setting(**options), []
     if setting.matrix is None:

@@ -125,8 +125,6 @@ class CheckOptions:
             raise ConfigError(f"a budget only applies to MATCHA: {self._advice_on_budget()}")
 
     def _advice_on_budget(self) -> str:
-        if self.method == "matcha":
-            return "beside --method-option, write it as --method-option budget=X"
         has_base = self.has_modelled_base and self.method in (None, "aldsgd")
         return "add --base matcha" if has_base and self.base is None else "leave out --budget"
 
@@ -142,7 +140,7 @@ class CheckOptions:
         if self.method_options and not isinstance(self.method, str):
             raise ConfigError("--method-option needs a --method by name")
         flags = {*self._leader_arguments, *self.given("budget"), *["core"] * (self.base is not None)}
-        if self.method == "aldsgd" and (twice := sorted(flags & set(self.method_options or {}))):
+        if self.method in ("aldsgd", "matcha") and (twice := sorted(flags & set(self.method_options or {}))):
             raise ConfigError(f"{twice[0]} is given twice: leave out its --method-option")
         if self.method not in (None, "aldsgd") and self.base is not None:
             raise ConfigError("only AL-DSGD has a --base: leave it out")
@@ -187,14 +185,16 @@ class CheckOptions:
         return self.method == "aldsgd" and set(options) <= {*defaults_of_aldsgd(), "timing", *of_base}
 
     def _of_base(self, field: str, option: str) -> Any:
-        """Return a field about the base algorithm, or else the option of AL-DSGD with the same meaning."""
+        """Return a field about the base algorithm, or else the option of the method with the same meaning."""
         value = getattr(self, field)
-        return (self.method_options or {}).get(option) if value is None and self._is_aldsgd_on_base else value
+        is_option = value is None and (self._is_aldsgd_on_base or self.method == "matcha")
+        return (self.method_options or {}).get(option) if is_option else value
 
     @property
     def has_custom_method(self) -> bool:
         """Whether the base algorithm is only known once the method has been built."""
-        is_modelled = self.method in MODELLED_BASES.values() and not self.method_options
+        modelled_options = {"budget"} if self.method == "matcha" else set()
+        is_modelled = self.method in MODELLED_BASES.values() and set(self.method_options or {}) <= modelled_options
         return not (self.method is None or is_modelled or self._is_aldsgd_on_base)
 
     @property

@@ -1,4 +1,4 @@
-"""The options of ``check_assumptions`` that refer to the user's code, model and data."""
+"""The options of ``check_assumptions`` that refer to the user's method, code, model and data."""
 
 import argparse
 import ast
@@ -12,11 +12,14 @@ import numpy as np
 
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.theory.built_methods import options_of
+from aldsgd.theory.check_options import MODELLED_BASES
 from aldsgd.theory.probe import probe
 from aldsgd.theory.sequence import split_array_name
 from aldsgd.theory.setting import Setting
 from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.signals import signals_as_exceptions
+from experiments.running.run_options import read_method_options
 
 #: Each constant of the bound, as its field of ``Setting``, its symbol and its field of ``Constants``.
 ESTIMATED = (("smoothness", "L", "smoothness"), ("sigma", "σ", "sigma"), ("zeta", "ζ", "zeta"), ("gap", "Δ", "loss"))
@@ -32,6 +35,26 @@ def method_option(text: str) -> tuple[str, Any]:
         return name, ast.literal_eval(value.title() if value in ("true", "false", "none") else value)
     except (ValueError, SyntaxError):
         return name, value
+
+
+def with_method_options(parsed: argparse.Namespace) -> dict[str, Any]:
+    """Return the parsed options, with those of the named method under "method_options".
+
+    The flags that this command shares with methods, such as --period, go to a method that has such an option.
+    """
+    options = vars(parsed)
+    name, given = options.get("method", ""), dict(options.pop("method_options", ()))
+
+    def hand_over(field: str, option: str) -> None:
+        if name and field in options and option not in given and option in options_of(name, given):
+            value = options.pop(field)
+            given[option] = MODELLED_BASES.get(value, value)
+
+    hand_over("base", "core")  # first, since the base algorithm has options of its own
+    given |= read_method_options(parsed, name, given)
+    hand_over("budget", "budget")
+    hand_over("period", "period")
+    return options | ({"method_options": given} if given else {})
 
 
 def matrix_source(arguments: list[str]) -> Any:

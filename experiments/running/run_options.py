@@ -3,7 +3,7 @@
 import argparse
 import sys
 import warnings
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any, get_type_hints
@@ -91,15 +91,16 @@ def add_method_options(p: argparse.ArgumentParser, argv: Sequence[str] | None = 
     p.set_defaults(options_of_methods=names - taken)
 
 
-def read_method_options(options: argparse.Namespace, method: str) -> dict[str, Any]:
+def read_method_options(options: argparse.Namespace, method: str, known: Mapping[str, Any]) -> dict[str, Any]:
     """Remove the options of ``add_method_options`` from the parsed ones, and return those that were given.
 
-    Raises ConfigError for one that neither the method nor one inside it has.
+    ``known`` are options that the command has read itself, such as the base algorithm. Raises ConfigError for one that
+    neither the method nor one inside it has.
     """
     typed = {name: vars(options).pop(name, None) for name in vars(options).pop("options_of_methods")}
     given: dict[str, Any] = {}
     depth = 0
-    while typed and depth < len(parts := registry.nested_methods(registry.method(method), given, None)):
+    while typed and depth < len(parts := registry.nested_methods(registry.method(method), {**known, **given}, None)):
         given |= read_fields(argparse.Namespace(**typed), parts[depth][0].options)
         depth += 1
     if unknown := sorted(name for name, value in typed.items() if value is not None and name not in given):

@@ -118,7 +118,7 @@ def test_another_command_spells_the_options_in_the_same_way():
         parser, words = argparse.ArgumentParser(), ["--method", "my_variants:Plain", *words]
         parser.add_argument("--method"), parser.add_argument("--alpha")
         add_method_options(parser, words)
-        return read_method_options(parser.parse_args(words), words[1])
+        return read_method_options(parser.parse_args(words), words[1], {})
 
     given = read("--half-life", "10", "--core", "matcha", "--budget", "0.3")
     assert given == {"half_life": 10, "core": "matcha", "budget": 0.3}

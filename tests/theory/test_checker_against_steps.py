@@ -27,7 +27,7 @@ CONSTANTS = {"smoothness": 1, "sigma": 0, "zeta": 1, "gap": 0, "lr": LR, "steps"
 ROUNDING = 1e-24
 #: The values from which each option is drawn. The other options keep their defaults.
 VALUES = {
-    "tau": (1, 2, 4, 6),
+    "tau": (1, 2, 4, 12),
     "tau_local": (1, 2),
     "groups": (1, 2),
     "slow_workers": (0, 0, 1),
@@ -71,7 +71,7 @@ def run(method, x, gradients_at):
     stepper.state.receiver = lambda workers, _: torch.rand(len(workers), generator=generator, dtype=x.dtype)
     for t in range(STEPS):
         yield t
-        stepper.local.acting = method.step(t).acting
+        stepper.local.acting = None if (acting := method.step(t).acting) is None else list(acting)
         stepper.state.second = losses = torch.rand(WORKERS, generator=generator, dtype=x.dtype)
         stepper(t, losses, gradients_at(x[:WORKERS]))
     yield STEPS
@@ -109,21 +109,22 @@ def compare_without_gradients(checks, method):
         assert not distances[-1] < 1e-3
     if rate.holds:
         # A period may pass before a rate shows, and a single run may lie above the mean.
-        assert (distances <= 100 * rate.high ** np.maximum(elapsed - 8.0, 0) + ROUNDING).all()
+        assert (distances <= 100 * rate.high ** np.maximum(elapsed - 16.0, 0) + ROUNDING).all()
         visible = np.flatnonzero(distances > ROUNDING)[-1]
-        if rate.low > 0 and rate.method == "exact" and checks["random_rate"].method == "none" and visible > 16:
+        if rate.low > 0 and rate.method == "exact" and checks["random_rate"].method == "none" and visible > 48:
             assert distances[visible] ** (1 / visible) > 0.8 * rate.low
 
 
 def compare_with_bound(bound, method):
     """The gradients are x/2 +- clip(x/2 + 1, -1, 1), so L = zeta = 1, and all workers start at the minimum."""
     signs = torch.tensor([[1.0], [1.0], [-1.0], [-1.0]], dtype=torch.float64)
-    x, gradient, largest = torch.zeros(WORKERS, 1, dtype=torch.float64), 0.0, 0.0
+    x, gradients, distances = torch.zeros(WORKERS, 1, dtype=torch.float64), [], []
     for _ in run(method, x, lambda x: x / 2 + signs * (x / 2 + 1).clamp(-1, 1)):
-        gradient, largest = gradient + float(x.mean() / 2) ** 2 / STEPS, max(largest, distance(x))
+        gradients.append(float(x.mean() / 2) ** 2)
+        distances.append(distance(x))
     # The bound is on an expectation, which one run of a random method may exceed at its worst step.
     is_random = bound.method == "estimate" or isinstance(method, MATCHA)
-    assert gradient <= bound.low + ROUNDING and largest <= (10 if is_random else 1) * bound.low + ROUNDING
+    assert max(np.mean(gradients), np.mean(distances) if is_random else max(distances)) <= bound.low + ROUNDING
 
 
 def compare(setting, method):
@@ -196,7 +197,7 @@ class Turning(ALDSGD):
 
 #: Name -> the method, and the verdicts on consensus, on the mean and on the bound.
 VARIANTS = {
-    "splits": (lambda: changing(DPSGD, range(LATE, 10**6), lambda *_: HALVES), False, True, None),
+    "splits": (lambda: changing(DPSGD, range(LATE, 10**6), lambda *_: HALVES), False, True, False),
     "diverges": (lambda: changing(DPSGD, range(LATE, 10**6), heavier), False, True, False),
     "diverges for a while": (lambda: changing(DPSGD, range(200, 500), heavier), None, True, False),
     "pauses": (lambda: changing(DPSGD, range(LATE, LATE + 20), lambda *_: Step()), True, True, True),

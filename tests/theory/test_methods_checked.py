@@ -253,6 +253,26 @@ def test_the_first_lines_and_the_exit_code_are_about_the_method(source, tmp_path
     assert base.startswith("Base algorithm:") and "r = 0.554" in base
 
 
+class Halving(ALDSGD):
+    def __init__(self, core, half_life=200.0, **others):
+        super().__init__(core, **others)
+        self.half_life = half_life
+
+
+@pytest.mark.parametrize(
+    "flags, expected",
+    [
+        (f"{__name__}:Halving --half-life 10 --period 2", "half_life=10.0; period=2"),
+        (f"{__name__}:Halving --core authors --first-matching 1", "core=dpsgd_released; first_matching=1"),
+        ("local_sgd --tau 4 --inner matcha --budget 0.7", "inner=matcha; tau=4; budget=0.7"),
+        ("local_sgd --method-option tau=4", "tau=4"),
+    ],
+)
+def test_the_options_of_a_method_are_spelled_as_in_a_run(flags, expected, capsys):
+    main(arguments=f"--graph ring --workers 4 --steps 100 --format csv --method {flags}".split())
+    assert next(csv.DictReader(io.StringIO(capsys.readouterr().out)))["method_options"] == expected
+
+
 def test_no_bound_has_a_value_without_the_constants_of_a_problem(capsys):
     def rows(options):
         main(arguments=f"--graph ring --workers 4 --lr 0.01 --format csv {options}".split())
