@@ -65,10 +65,11 @@ def settle_engine(stepper: Any, situation: Situation, first: Choice | None = Non
             problem = _switch_engine(stepper, name, chosen.reason)
         if problem is None and name != "loop" and (difference := _check_engine(stepper)):
             problem = f"the {name} engine failed its self-check: {difference}"
-        if not network.gather(torch.full((len(workers.hosted),), float(problem is not None))).any():
+        has_failed = network.gather(torch.full((len(workers.hosted),), float(problem is not None)))
+        if not has_failed.any():
             return
         failed.append(name)
-        problem = problem or f"the {name} engine failed its self-check in another process"
+        problem = problem or f"the {name} engine failed in the process of worker {int(has_failed.argmax())}"
         chosen = Choice(choose(situation, without=failed).name, problem)
         warnings.warn(f"{problem}; this run continues with the {chosen.name} engine", stacklevel=2)
 

@@ -37,7 +37,7 @@ def test_ranks_on_simulated_gpus_equal_one_cpu_process(tmp_path):
     assert stuck_ranks([record["log"] for record in records]) == []
 
     np.testing.assert_allclose(models["one rank broken"], models["dpsgd"], rtol=0, atol=1e-12)
-    assert {record["engine"] for record in records} == {"loop"}
+    assert {record["engine"] for record in records} == {"vmap"}  # the best engine that needs no graph
     assert f"process of worker {8 - 8 // size}" in records[0]["reason"]
 
 

@@ -104,6 +104,18 @@ def test_a_long_run_of_a_fitting_model_takes_the_engine(ampere):
     assert chosen(model="resnet_small_gn")[0] != "triton"
 
 
+def test_kernels_that_cannot_be_loaded_are_followed_by_streams(ampere, monkeypatch):
+    def rejected(*arguments, **options):
+        raise RuntimeError("device kernel image is invalid")
+
+    pytest.importorskip("triton")
+    monkeypatch.setattr("aldsgd.engines.choice.TRITON_STEPS", 1)
+    monkeypatch.setattr("aldsgd.engines.gpu.engine.Pass", rejected)
+    with pytest.warns(UserWarning, match="the triton engine failed .* image is invalid; .* with the streams engine"):
+        result = train(DPSGD(ring(3)), "cnn", load("digits").subset(24, 10), epochs=1, batch=8, device="cuda")
+    assert (result.workers.engine, result.trainer.stepper.captured) == ("streams", True)
+
+
 def test_an_unmet_requirement_leaves_the_default_engine_and_is_recorded(ampere, monkeypatch):
     def assert_default(words, **options):
         engine, reason = chosen(**options)
