@@ -12,9 +12,9 @@ from typing import Annotated
 import numpy as np
 import pandas as pd
 import pytest
-from torch import nn
+from torch import nn, optim
 
-from aldsgd import ALDSGD, DPSGD, MATCHA, Comparison, ConfigError, Range, compare, load, train
+from aldsgd import ALDSGD, DPSGD, MATCHA, Comparison, ConfigError, Data, Range, Topology, compare, load, train
 from aldsgd.graphs import ring
 from aldsgd.records.store import RunStore
 from aldsgd.training.options import TrainingOptions
@@ -24,7 +24,6 @@ from aldsgd.tuning.spaces import draw_points
 from baselines.discovery import entry_of_class
 from experiments import run
 from experiments.running.configuration import RunConfig
-from tests.helpers import warm
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.test_readme import listing
@@ -200,6 +199,18 @@ def test_a_comparison_is_its_calls_of_train_and_keeps_no_models(digits):
     assert comparison.frame.loc["AL-DSGD", "mean, mean"] == pytest.approx(final)
 
 
+def test_a_comparison_takes_the_users_own_regression_graph_and_optimizer():
+    inputs = np.random.default_rng(0).normal(size=(120, 3)).astype("float32")
+    data = Data.from_arrays(inputs[:90], inputs[:90].sum(axis=1), inputs[90:], inputs[90:].sum(axis=1))
+    graph = Topology.from_edges(3, [(0, 1), (1, 2)])
+    settings = SMALL | dict(graph=graph, optimizer=lambda weights, lr: optim.RMSprop(weights, lr), lr=[1e-5, 0.05])
+    methods = ["allreduce", ALDSGD, (ALDSGD, {"selection": "rank"})]
+    comparison = compare(methods, lambda: nn.Linear(3, 1), data, batch=5, **settings)
+    assert comparison.chosen == dict.fromkeys(["all-reduce", "AL-DSGD", "AL-DSGD (selection=rank)"], {"lr": 0.05})
+    assert comparison.frame.index[-1] == "AL-DSGD (selection=rank) minus AL-DSGD"
+    assert "Final test r2" in repr(comparison) and "batch=5" in repr(comparison)
+
+
 @pytest.mark.parametrize(
     ("methods", "options", "advice"),
     [
@@ -277,28 +288,6 @@ def test_the_guide_gives_the_same_numbers_in_python_and_on_the_command_line(tmp_
         assert tex.with_suffix(suffix).read_text() == Path(f"softmax{suffix}").read_text()
     assert pd.read_csv("softmax.trials.csv", comment="#").groupby("method")["score, mean"].nunique().min() > 1
     del sys.modules["softmax"]
-
-
-@pytest.mark.long
-def test_a_comparison_works_beside_the_users_own_experiments_and_figures(tmp_path):
-    for name in ("experiments.py", "figures/__init__.py", "baselines/mine.py"):
-        (tmp_path / name).parent.mkdir(exist_ok=True)
-        (tmp_path / name).write_text("OWNER = 'user'")
-    program = """
-import figures
-from aldsgd import compare, graphs, load
-
-data, seeds = load("digits").subset(80, 20), dict(tuning_seeds=[7], seeds=[0])
-comparison = compare(["dpsgd", "aldsgd"], "logistic", data, graph=graphs.ring(3), epochs=1, lr=[0.1, 0.2], **seeds)
-comparison.save("mine")
-import baselines.mine, experiments
-print(comparison)
-import figures
-assert experiments.OWNER == figures.OWNER == baselines.mine.OWNER == "user"
-"""
-    (tmp_path / "program.py").write_text(program)
-    done = warm.run(["program.py"], tmp_path, PYTHONPATH=str(ROOT))
-    assert done.returncode == 0 and "| AL-DSGD" in done.stdout and (tmp_path / "mine.pdf").exists(), done.stderr
 
 
 @pytest.mark.long

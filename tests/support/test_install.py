@@ -250,6 +250,21 @@ assert sys.path == before
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.parametrize("is_installed", [False, True])
+def test_a_comparison_writes_its_table_and_figure_beside_the_users_packages(is_installed, site, tmp_path):
+    program = """
+from aldsgd import compare, graphs, load
+
+data, seeds = load("digits").subset(80, 20), dict(tuning_seeds=[7], seeds=[0])
+comparison = compare(["dpsgd", "aldsgd"], "logistic", data, graph=graphs.ring(3), epochs=1, lr=[0.1, 0.2], **seeds)
+comparison.save("mine")
+"""
+    project = write_project(tmp_path)
+    path = f"{project}{os.pathsep}{site if is_installed else ROOT}"
+    done = called(path, project, "-c", f"{program}\n{CHECK_USERS}\nprint(comparison)")
+    assert done.returncode == 0 and "| AL-DSGD" in done.stdout and (project / "mine.pdf").exists(), done.stderr
+
+
 @pytest.mark.parametrize("beside_users_packages", [False, True])
 def test_pickles_and_checkpoints_from_before_the_move_open(beside_users_packages, site, tmp_path):
     project = write_project(tmp_path) if beside_users_packages else tmp_path
