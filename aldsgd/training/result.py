@@ -161,7 +161,7 @@ class Result:
         - Regression: the prediction is ``output * scale[1] + scale[0]``. Only ``averaged_model()`` applies this itself.
         """
         hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
-        states = {worker: module.state_dict() for worker, module in hosted}
+        states: dict[str | int, dict[str, Tensor]] = {worker: module.state_dict() for worker, module in hosted}
         about = self.about | {"workers": self.workers.n}
         if self.average is not None:  # rank 0, which writes model.json; the other ranks may have no log rows
             states[AVERAGED] = self.average
