@@ -16,10 +16,14 @@ from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.theory import records
+from aldsgd.theory.bounds import largest_window_step
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
+from aldsgd.theory.windows import WindowSearch
 from experiments.report.captions import PRESETS, SPOKEN, listed
 from experiments.report.cells import Table
+from experiments.report.paper.connectivity import schedule_of
+from experiments.report.paper.main_seeds import CONFIGS
 from experiments.report.statements import (
     CONFIRMED,
     LEARNING_RATES,
@@ -194,7 +198,7 @@ def assumptions(root: Path) -> Table:
             f"second mini-batch, {without}.",
         ],
         [
-            "Every step connects all workers, so ρ < 1.",
+            "The expected graph of each step is connected, so ρ < 1.",
             "connected like D-PSGD, but C need not contract",
             "Leaders are neighbours, so they add no edges, but they change the weights.",
             f"D-PSGD has ρ = {number(sparse_rho)} on the 53.8 % graph.",
@@ -242,6 +246,13 @@ def constants(root: Path) -> Table:
     return table_of(f"The limit on η is for D-PSGD on graph A. {verdict}", lines)
 
 
+def best_window(_root: Path) -> str:
+    """Return the window of the authors' schedule on two graphs that allows the largest learning rate."""
+    windows, _ = WindowSearch(schedule_of(CONFIGS["control"])).useful(0.0)
+    tau, q = max(windows, key=lambda window: largest_window_step(1.0, *window))
+    return f"τ = {tau} and q = {number(q)} allow ηL ≤ {round_down(largest_window_step(1.0, tau, q)):g}"
+
+
 def position(root: Path, method: str) -> str:
     """Return where a method ends between the minimum of F and the minimum of the mixture."""
     return over(pick(read(root, "selection")["selection_points"], graph="complete", eta=0.4, method=method), "share")
@@ -269,6 +280,7 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "theory:mixture": lambda root: position(root, "AL-DSGD"),
     "theory:second": lambda root: position(root, "second draw"),
     "theory:recall": lost_recall,
+    "theory:window": best_window,
     "theory:steps": lambda root: str(math.ceil(8 / allowed_step() ** 2)),
 }
 

@@ -4,12 +4,15 @@ Each problem has two workers and one parameter. Its smoothness is L = 2, so that
 """
 
 from collections.abc import Callable
+from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
 import pytest
 
 from aldsgd.theory import bounds
+from aldsgd.theory.assumptions import check_assumptions
+from experiments.theory.pages import best_window
 
 L, STEPS = 2.0, 1000
 SIDES, MEAN = np.array([1.0, -1.0]), np.full((2, 2), 0.5)
@@ -99,3 +102,8 @@ def test_the_window_bound_by_hand():
     distance = (0.01 * (np.sqrt(5 * 2.4 * 0.75) + 7 * 3) / (1 - 0.01 * L * 7)) ** 2
     expected = 2 * 5 / (0.01 * 100) + 0.01 * L * 2.4 / 4 + L**2 * distance
     assert bounds.window_rate_bound(5.0, 0.01, 100, L, 2.4, 9.0, 4, 3, 0.25) == pytest.approx(expected)
+
+
+def test_the_limit_in_the_page_is_that_of_the_checker():
+    limit = best_window(Path()).rpartition("allow ")[2]
+    assert limit.startswith("ηL ≤ 0.0") and limit in check_assumptions(leaders=False)["step_size"].value
