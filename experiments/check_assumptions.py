@@ -43,6 +43,7 @@ from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.check_options import LEADER_FIELDS, defaults_of_aldsgd
 from aldsgd.theory.sequence import MOST_WORKERS
 from aldsgd.theory.setting import Setting
+from aldsgd.theory.table import assumed
 from experiments.cli.checker_inputs import (
     add_network_options,
     estimate_from_network,
@@ -62,7 +63,6 @@ from experiments.cli.checker_output import (
     spell_symbols,
 )
 from experiments.cli.checker_summary import paper_verdict
-from experiments.cli.checker_table import assumed
 from experiments.running.command import Session, command
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Parser

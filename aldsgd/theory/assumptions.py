@@ -5,7 +5,7 @@
 """
 
 import warnings
-from typing import Any, NamedTuple
+from typing import Any
 
 from aldsgd.theory.base_rows import check_edges, check_every_step, check_long_run, check_window
 from aldsgd.theory.bound_rows import WRONG_UPDATE, check_bound
@@ -13,7 +13,8 @@ from aldsgd.theory.leader_rows import LEADER_ROWS, check_leaders
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, join_phases
 from aldsgd.theory.setting import Setting
-from aldsgd.theory.verdicts import Result, undefined
+from aldsgd.theory.table import Checks
+from aldsgd.theory.verdicts import Check, Result, undefined
 from aldsgd.theory.windows import WindowSearch
 
 #: Key of each check -> the assumption, and what follows if it does not hold.
@@ -50,30 +51,6 @@ ASSUMPTIONS = {
 # fmt: on
 
 
-class Check(NamedTuple):
-    """The result for one assumption.
-
-    Attributes:
-        assumption: what is assumed.
-        value: the computed value, as the table prints it.
-        holds: True or False, or None if the computation cannot decide.
-        consequence: what follows if the assumption does not hold.
-        low, high: the value as numbers. They are equal for a single number, the two ends for a range or for bounds, and
-            NaN if there is no value. An estimated rate of a method has the ends of its 99 % interval. Of several
-            ranges, they give the one nearest to the current setting.
-        method: "exact", "search" (a range from exact rates on a grid, with its ends refined by bisection), "bounds"
-            (proved lower and upper bounds), "estimate" (from a simulation or a sample) or "none".
-    """
-
-    assumption: str
-    value: str
-    holds: bool | None
-    consequence: str
-    low: float
-    high: float
-    method: str
-
-
 def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, **options: Any) -> dict[str, Check]:
     """Check every assumption of the theory for one configuration.
 
@@ -84,7 +61,8 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
 
     Returns:
         The checks by key, in the order of ``ASSUMPTIONS``. "connected", "mean_preserved", "consensus", "steady" and
-        "method_bound" are about the method itself. The rows on W are about its base algorithm.
+        "method_bound" are about the method itself. The rows on W are about its base algorithm. A notebook displays
+        them as the table of the command.
 
     Raises:
         ConfigError: the configuration is impossible. An assumption that does not hold is a result, not an error.
@@ -109,7 +87,7 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
         result = results[key]
         value = result.value + (" (estimate)" if result.method == "estimate" else "")
         checks[key] = Check(assumption, value, result.holds, consequence, result.low, result.largest, result.method)
-    return checks
+    return Checks(setting, checks)
 
 
 def _check_base(setting: Setting) -> dict[str, Result]:

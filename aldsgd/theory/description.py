@@ -18,6 +18,17 @@ def describe(setting: Setting) -> list[str]:
     ]
 
 
+def method_title(setting: Setting) -> str:
+    """Name the method that was checked, with the options that were given for it."""
+    if setting.matrix is not None and not setting.has_leaders:
+        return "The given matrices"
+    name = plain(setting.method_name) or (
+        "aldsgd" if setting.has_leaders else BASES[setting.base_name].replace("the", "The", 1)
+    )
+    options = ", ".join(f"{option} = {plain(str(value))}" for option, value in (setting.method_options or {}).items())
+    return ("AL-DSGD" if name in ("aldsgd", "ALDSGD") else name) + (f" with {options}" if options else "")
+
+
 def as_columns(setting: Setting) -> dict[str, str | float]:
     """Return the options by name. An option that does not apply is empty."""
     constants = ("lr", "steps", *CONSTANTS)

@@ -14,6 +14,30 @@ TOO_LARGE = "the sequence is too large for this check"
 TOO_FEW_STEPS = "too few steps were read"
 
 
+class Check(NamedTuple):
+    """The result for one assumption.
+
+    Attributes:
+        assumption: what is assumed.
+        value: the computed value, as the table prints it.
+        holds: True or False, or None if the computation cannot decide.
+        consequence: what follows if the assumption does not hold.
+        low, high: the value as numbers. They are equal for a single number, the two ends for a range or for bounds, and
+            NaN if there is no value. An estimated rate of a method has the ends of its 99 % interval. Of several
+            ranges, they give the one nearest to the current setting.
+        method: "exact", "search" (a range from exact rates on a grid, with its ends refined by bisection), "bounds"
+            (proved lower and upper bounds), "estimate" (from a simulation or a sample) or "none".
+    """
+
+    assumption: str
+    value: str
+    holds: bool | None
+    consequence: str
+    low: float
+    high: float
+    method: str
+
+
 class Result(NamedTuple):
     """The fields of a ``Check`` that are computed. ``high`` is None for a single number."""
 

@@ -18,8 +18,8 @@ from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.description import as_columns, describe
 from aldsgd.theory.setting import Setting
+from aldsgd.theory.table import VERDICTS, assumed, legend, sections
 from experiments.cli.checker_summary import describe_input, summarise, summarise_base
-from experiments.cli.checker_table import VERDICTS, assumed, legend, sections
 from experiments.report.escaping import escape_formula
 from experiments.shared.outputs import write_named, write_output
 

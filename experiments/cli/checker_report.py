@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 import jinja2
 import numpy as np
+from markupsafe import Markup
 from matplotlib.figure import Figure
 
 import figures
@@ -18,10 +19,9 @@ from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.description import describe
 from aldsgd.theory.setting import Setting
-from aldsgd.tracking.certified import edits
+from aldsgd.theory.table import Row, as_html, assumed, heading, legend, sections
 from experiments.cli.checker_origin import Origin
-from experiments.cli.checker_summary import method_title, paper_verdict, summarise, summarise_base
-from experiments.cli.checker_table import Row, assumed, legend, sections
+from experiments.cli.checker_summary import paper_verdict, summarise, summarise_base
 from experiments.report.cells import Table
 from experiments.report.latex_tables import to_latex
 from experiments.shared.outputs import write_named, write_output
@@ -58,16 +58,16 @@ def write_report(
     """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths."""
 
     def public(text: str) -> str:
-        return without_advice(origin.without_folders(text))
+        return without_advice(origin.without_folders(text.removeprefix("none: ")))
 
     def public_lines(lines: Iterable[Sequence[str]]) -> list[tuple[str, str]]:
         return [(label.strip(), shown) for label, text in lines if (shown := public(text.strip()))]
 
     title, code = _name_subject(setting, origin)
-    headings = {method_title(setting): title}
+    headings = {heading(setting): title}
     table = {
-        origin.without_folders(headings.get(heading, heading)): [Row(*map(public, row)) for row in rows]
-        for heading, rows in sections(setting, checks).items()
+        origin.without_folders(headings.get(name, name)): [Row(*map(public, row)) for row in rows]
+        for name, rows in sections(setting, checks).items()
     }
     described = public_lines(line.split(":", 1) for line in describe(setting))
     if not setting.has_leaders and len(table) == 1:
@@ -84,7 +84,7 @@ def write_report(
         base=public_lines(summarise_base(setting, checks).items()),
         setting=described,
         origin=origin_lines,
-        sections=table,
+        table=Markup(as_html(table)),
         legend=legend(checks),
         graph=_graph_picture(setting),
         about_training=public(about_training),
@@ -100,13 +100,11 @@ def _name_subject(setting: Setting, origin: Origin) -> tuple[str, str]:
     if origin.schedules:
         names = join_first([name.removeprefix("file:") for name in origin.schedules], 3)
         code = f"the mixing matrices {'that a probe read from' if setting.probed else 'in'} {names}"
-        if not setting.has_leaders:
-            return f"The schedule of {names}", code
-        title, code = method_title(setting), f"{code}, with AL-DSGD's leaders"
-    else:
-        method = type(setting.algorithm)
-        title, code = method_title(setting), f"{method.__module__}:{method.__qualname__}"
-    return title + " (edited code)" * bool(edits()), code
+        if setting.has_leaders:
+            return heading(setting), f"{code}, with AL-DSGD's leaders"
+        return f"The schedule of {names}", code
+    method = type(setting.algorithm)
+    return heading(setting), f"{method.__module__}:{method.__qualname__}"
 
 
 def without_advice(text: str) -> str:
@@ -140,10 +138,7 @@ def _as_latex(table: Mapping[str, Sequence[Row]], caption: str) -> str:
     lines = []
     for title, rows in table.items():
         lines.append({"Assumption": f"**{title}**", "Holds": "", "Value": ""})
-        lines += [
-            {"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value.removeprefix("none: ")}
-            for row in rows
-        ]
+        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value} for row in rows]
     return to_latex(Table.of(caption, lines, title="Assumptions of the convergence theory"), "assumptions") + "\n"
 
 

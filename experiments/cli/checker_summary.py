@@ -6,8 +6,7 @@ import numpy as np
 
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.assumptions import Check, check_assumptions
-from aldsgd.theory.check_options import BASES
-from aldsgd.theory.description import describe
+from aldsgd.theory.description import describe, method_title
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
@@ -71,17 +70,6 @@ def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict
     if worst.method != "none" and setting.has_leaders:
         answer["Worst case"] = f"{worst.value}, if an adversary chooses the losses"
     return answer
-
-
-def method_title(setting: Setting) -> str:
-    """Name the method that was checked, with the options that were given for it."""
-    if setting.matrix is not None and not setting.has_leaders:
-        return "The given matrices"
-    name = plain(setting.method_name) or (
-        "aldsgd" if setting.has_leaders else BASES[setting.base_name].replace("the", "The", 1)
-    )
-    options = ", ".join(f"{option} = {plain(str(value))}" for option, value in (setting.method_options or {}).items())
-    return ("AL-DSGD" if name in ("aldsgd", "ALDSGD") else name) + (f" with {options}" if options else "")
 
 
 def _yes_or_no(check: Check, reason: str) -> str:

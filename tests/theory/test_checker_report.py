@@ -1,6 +1,7 @@
 """The reviewer's report of check_assumptions, and the short training behind its figures."""
 
 import hashlib
+import pickle
 import shlex
 import shutil
 import subprocess
@@ -9,18 +10,19 @@ from pathlib import Path
 import numpy as np
 import pytest
 from bs4 import BeautifulSoup
+from IPython.core.formatters import DisplayFormatter
 
 import aldsgd
 from aldsgd import ALDSGD, DPSGD
 from aldsgd.graphs import ring
-from aldsgd.theory import short_training
+from aldsgd.theory import short_training, table
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.setting import Setting
+from aldsgd.theory.table import sections
 from experiments.check_assumptions import main
 from experiments.cli import checker_origin, checker_report
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_report import without_advice
-from experiments.cli.checker_table import sections
 
 
 @pytest.fixture(autouse=True)
@@ -52,9 +54,8 @@ def test_the_page_and_the_latex_table_have_the_rows_of_the_terminal(tmp_path, ca
     page = BeautifulSoup((tmp_path / "check.html").read_text(encoding="utf-8"), "html.parser")
     rows = [row for part in sections(Setting(**options), check_assumptions(**options)).values() for row in part]
     shown = [[cell.get_text() for cell in line.select("th, td")] for line in page.select("tbody tr:not(.block)")]
-    assert shown == [
-        [row.assumption, row.verdict, without_advice(f"{row.value} {row.consequence}".strip())] for row in rows
-    ]
+    values = [without_advice(f"{row.value} {row.consequence}".strip().removeprefix("none: ")) for row in rows]
+    assert shown == [[row.assumption, row.verdict, value] for row, value in zip(rows, values, strict=True)]
     assert all(f"{row.assumption} {row.verdict} {row.value}" in terminal for row in rows)
     assert [image["src"][:18] for image in page.select("img")] == ["data:image/svg+xml"] * 3
     assert "<b>_%&.txt" in page.get_text() and not page.select("script, link, a")
@@ -158,7 +159,7 @@ def test_a_report_names_its_files_its_command_and_its_version_and_keeps_the_user
 
 @pytest.mark.long
 def test_a_report_of_edited_code_says_so_in_its_heading(home, monkeypatch):
-    for module in (checker_origin, checker_report):
+    for module in (checker_origin, table):
         monkeypatch.setattr(module, "edits", lambda: ("aldsgd/al_dsgd.py:0123",))
     for text in report_of(["--method", "aldsgd", "--graph", "../Doe's lr=1/ring.txt"], monkeypatch):
         assert "AL-DSGD (edited code)" in text and "aldsgd/al_dsgd.py (SHA-256" in text
@@ -178,3 +179,13 @@ def test_the_default_files_replace_none_of_the_users(home, monkeypatch):
         file.write_text("mine")
     main(arguments=["--matrix", "../Doe's lr=1/odd.csv", "--figure", "--report"])
     assert {file.read_text() for file in files} == {"mine"} and len(list(Path().glob("*.new.*"))) == 3
+
+
+def test_a_notebook_displays_the_checks_as_the_same_table():
+    setting = Setting(matrix=lambda t: [[[1, 0], [0, 1]], [[0.5, 0.5], [0.5, 0.5]]][t % 2], period=2)
+    checks = pickle.loads(pickle.dumps(check_assumptions(setting, leaders=False)))
+    page = BeautifulSoup(DisplayFormatter().format(checks)[0]["text/html"], "html.parser")
+    rows = [row for part in sections(setting, checks).values() for row in part]
+    shown = [[cell.get_text() for cell in line.select("td")] for line in page.select("tbody tr:not(.block)")]
+    assert shown == [[row.assumption, row.verdict, f"{row.value} {row.consequence}".strip()] for row in rows]
+    assert ["ρ < 1 at every step", "NO"] in [line[:2] for line in shown] and checks["consensus"].holds

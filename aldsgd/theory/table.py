@@ -1,12 +1,14 @@
-"""The table of assumptions that ``check_assumptions`` shows in a terminal, on a page and in LaTeX."""
+"""The table of assumptions that ``check_assumptions`` shows in a terminal, in a notebook, on a page and in LaTeX."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from html import escape
 from typing import NamedTuple
 
-from aldsgd.theory.assumptions import Check
+from aldsgd.theory.description import method_title
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
-from experiments.cli.checker_summary import method_title
+from aldsgd.theory.verdicts import Check
+from aldsgd.tracking.certified import edits
 
 VERDICTS = {True: "yes", False: "NO", None: "unknown"}
 _LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", "alpha_range", "weight_range")
@@ -42,6 +44,12 @@ class Row(NamedTuple):
     consequence: str
 
 
+def heading(setting: Setting) -> str:
+    """Name the method, and say if the code behind it was edited. Given matrices without leaders need no such code."""
+    is_edited = bool(edits()) and (setting.matrix is None or setting.has_leaders)
+    return method_title(setting) + " (edited code)" * is_edited
+
+
 def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Row]]:
     """Return the rows under their headings. Those about the method that was named come first."""
     base = () if setting.obstacle else _BASE_ROWS
@@ -50,9 +58,9 @@ def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Ro
     if setting.has_leaders:
         # The verdict on consensus needs its own row where it is not simply that of random leaders.
         own = () if checks["consensus"].value == checks["random_rate"].value else ("consensus",)
-        keys = {method_title(setting): (*first, *_LEADER_ROWS, *own, "method_bound"), "Its base algorithm": base}
+        keys = {heading(setting): (*first, *_LEADER_ROWS, *own, "method_bound"), "Its base algorithm": base}
     else:
-        keys = {method_title(setting): (*first, *(base or ("consensus",)))}
+        keys = {heading(setting): (*first, *(base or ("consensus",)))}
         if base and checks["mixing_rows"].method != "none":
             keys["If AL-DSGD runs on top"] = _LEADER_ROWS
     return {
@@ -92,3 +100,33 @@ def legend(checks: Mapping[str, Check]) -> str:
     if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
         sentences.append(_UNKNOWN_NOTE)
     return " ".join(sentences)
+
+
+def as_html(table: Mapping[str, Sequence[Row]]) -> str:
+    """Return the rows of ``sections`` as an HTML table. It needs no style sheet, since a notebook has its own."""
+    left = 'style="text-align: left"'
+    titles = "".join(f'<th scope="col" {left}>{title}</th>' for title in ("Assumption", "Holds", "Value"))
+    lines = ['<table class="checks">', f"<thead><tr>{titles}</tr></thead>"]
+    for title, rows in table.items():
+        lines.append(f'<tbody><tr class="block"><th colspan="3" scope="rowgroup" {left}>{escape(title)}</th></tr>')
+        for assumption, verdict, value, consequence in (map(escape, row) for row in rows):
+            note = f' <div class="note">{consequence}</div>' if consequence else ""
+            lines.append(
+                f'<tr><td {left}>{assumption}</td><td class="{verdict}" {left}>{verdict}</td>'
+                f"<td {left}>{value}{note}</td></tr>"
+            )
+        lines.append("</tbody>")
+    return "\n".join([*lines, "</table>"])
+
+
+class Checks(dict[str, Check]):
+    """The checks of a setting by key. A notebook displays them as the table of the command."""
+
+    def __init__(self, setting: Setting, checks: Mapping[str, Check]) -> None:
+        super().__init__(checks)
+        # Only text is kept. A setting may hold the user's functions, and could then not be pickled.
+        notes = " ".join([*(f"Assumed: {note}" for note in assumed(setting)), legend(checks)])
+        self._html = f"{as_html(sections(setting, checks))}\n<p>{escape(notes)}</p>"
+
+    def _repr_html_(self) -> str:
+        return self._html
