@@ -33,7 +33,10 @@ Age = Annotated[
         choices=("bound", "fade", "none"),
     ),
 ]
-Limit = Annotated[float, Option("maximum staleness of a leader's model, in gradient steps", above_zero)]
+Limit = Annotated[
+    float,
+    Option("maximum staleness of a leader's model, in gradient steps", above_zero, when=lambda o: o.age != "none"),
+]
 
 
 class AsynchronousALDSGD(ADSGD):
@@ -74,8 +77,7 @@ class Following(OnCore):
     """Options of asynchronous AL-DSGD beside its arguments."""
 
     def used(self):
-        found = super().used()
-        return {**found, "age_limit": None} if self.age == "none" else found
+        return {"age_limit": None} | super().used()  # the keys of stored runs have it even where it has no effect
 
 
 def _variant(look: Look, **changes) -> Variant:

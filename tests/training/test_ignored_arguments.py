@@ -3,7 +3,7 @@
 import pytest
 from torch import nn, optim
 
-from aldsgd import ALDSGD, DPSGD, LSGD, ConfigError, DecentralizedOptimizer, Settings, load, train
+from aldsgd import ALDSGD, DPSGD, LSGD, AsynchronousALDSGD, ConfigError, DecentralizedOptimizer, Settings, load, train
 from aldsgd.graphs import ring
 from aldsgd.network.clocks import Clock
 
@@ -33,6 +33,7 @@ CASES = {
     "share = 0 must be a function": lambda: ALDSGD(DPSGD(ring(3)), share=0),
     "has its own scores": lambda: Scored(DPSGD(ring(3)), judge="second"),
     "c1 has no effect": lambda: LSGD(4, c1=0.5),
+    "age_limit has no effect": lambda: AsynchronousALDSGD(DPSGD(ring(3)), age="none", age_limit=1.0),
     "slowdown has no effect": lambda: Clock(slowdown=5.0),
     "wait has no effect": lambda: DecentralizedOptimizer(optim.SGD(MODEL.parameters()), MODEL, DPSGD(ring(3)), wait=1),
 }
