@@ -263,7 +263,8 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
     Args:
         folder: The folder of saved models.
         which: "averaged", or the number of a worker.
-        build: A function that returns the module. It is needed unless ``model.json`` names one that can be imported.
+        build: A function that returns the module, and is called without arguments. It is needed unless
+            ``model.json`` names one that can be imported.
 
     Raises:
         ConfigError: The folder has no models, the worker does not exist, or the weights do not fit the module.
@@ -309,7 +310,10 @@ def fitted(model: nn.Module, state: Mapping[str, Tensor], source) -> nn.Module:
             raise ConfigError(f"{source} and the model differ in {name}; give the model that was saved")
         if own[name].shape != state[name].shape:
             shapes = tuple(state[name].shape), tuple(own[name].shape)
-            raise ConfigError(f"{name} has shape {shapes[0]} in {source}, but {shapes[1]} in the model; give its own")
+            raise ConfigError(
+                f"{name} has shape {shapes[0]} in {source}, but {shapes[1]} in the model; build the model with the "
+                "arguments that it was trained with, as in partial(resnet18, num_classes=10)"
+            )
     model.load_state_dict(dict(state))
     return model
 
