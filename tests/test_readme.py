@@ -43,6 +43,8 @@ FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
 FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point", "6.7 points"}
 #: The estimated lengths of a run from which a faster engine is chosen.
 FIXED_BY_RULE |= {"2 s", "20 s"}
+#: The tolerance of the check of an engine, and the load below which a GPU is idle.
+FIXED_BY_RULE |= {"0.1 %", "25 %"}
 
 
 def listing(name: str) -> str:
