@@ -88,7 +88,7 @@ class Origin:
             if re.search(r"\w", path):
                 text = self._short_names[path].join(re.split(_STARTS_WORD + re.escape(path), text))
         # Errors name the files of the user's code. The folders that we know may have spaces in their names.
-        known = {os.path.abspath(folder) for folder in ("", os.path.expanduser("~"), installation.folder(), *sys.path)}
+        known = set(map(os.path.abspath, ("", os.path.expanduser("~"), str(installation.folder()), *sys.path)))
         for folder in sorted(known, key=len, reverse=True):
             text = re.sub(rf"{_STARTS_WORD}{re.escape(folder)}[/\\](?:[^\s/\\]+[/\\])*", "", text)
         return re.sub(_STARTS_WORD + _ABSOLUTE_FOLDERS, "", text)
