@@ -85,12 +85,12 @@ def _describe_base(setting: Setting) -> str:
     if setting.obstacle:
         return f"none, because {setting.obstacle}"
     base = BASES[setting.base_name]
+    if setting.has_custom_method and setting.base_reading is not None:
+        base = plain(type(setting.base_reading.method).__name__ if setting.has_leaders else setting.method_name)
     if setting.closed_base is not None:
         alphas = ", ".join(dict.fromkeys(f"{alpha:.4g}" for alpha in _alphas(setting)))
         budget = f" with budget {setting.matcha_budget:g}" if setting.base_name == "matcha" else ""
         return f"{base}{budget}, α = {alphas if setting.alpha is None else in_full(setting.alpha)}"
-    if setting.has_custom_method and setting.base_reading is not None:
-        base = plain(type(setting.base_reading.method).__name__ if setting.has_leaders else setting.method_name)
     if len(setting.phases) > 1:
         return f"{base} with different matrices W in {len(setting.phases)} phases"
     if setting.sequence.is_sample:

@@ -15,6 +15,7 @@ import numpy as np
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology
 from aldsgd.graphs.groups import Groups
+from aldsgd.graphs.links import Pairs
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.checks import checked
@@ -27,7 +28,7 @@ from aldsgd.theory.check_options import (
     defaults_of_aldsgd,
 )
 from aldsgd.theory.graph_input import graph_of_weights, graphs_of_method, inspect_file, match_to_matrices
-from aldsgd.theory.mixing import GossipStep
+from aldsgd.theory.mixing import GossipStep, base_schedule
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.sequence import as_phases, check_worker_count, most_steps, order_by_name, without_warm_up
@@ -167,11 +168,20 @@ class Setting(CheckOptions):
     @cached_property
     def closed_base(self) -> list[GossipStep] | None:
         """One period of the closed form of the base algorithm, if it has one that equals its code."""
-        if not self.has_modelled_base or self.base_reading is None:
+        if self.matrix is not None or self.base_reading is None:
             return None
+        from aldsgd.baselines.matcha import MATCHA
         from aldsgd.theory.closed_form import matches_closed_form
 
-        steps = self.base_steps(self.intended_graphs)
+        if self.has_modelled_base:
+            steps = self.base_steps(self.intended_graphs)
+        elif type(base := self.base_reading.method) is MATCHA:  # whose steps could otherwise only be sampled
+            budget, rotation = vars(base)["made_with"]["budget"], base.rotation
+            steps = base_schedule(
+                base.graphs, "matcha", rotation=rotation.order, budget=budget, steps_per_epoch=rotation.steps_per_epoch
+            )
+        else:
+            return None
         fits = len(steps) <= most_steps(self.worker_count)
         return steps if fits and matches_closed_form(self.base_reading, steps, CORE) else None
 
@@ -213,12 +223,20 @@ class Setting(CheckOptions):
         """One period of the base algorithm, with the graph on which each step chooses its leaders."""
         if self.closed_base is not None:
             return self.closed_base
-        steps = {}
-        is_fixed = self.matrix is not None and len(self.matrices) == 1 and not self.outside_edges
-        for key, matrix in {matrix.tobytes(): matrix for matrix in self.matrices}.items():
-            graph = self.intended_graphs[0] if is_fixed and self.intended_graphs else graph_of_weights(matrix)
-            steps[key] = GossipStep(graph, 1.0, matrix=matrix)
-        return [steps[matrix.tobytes()] for matrix in self.matrices]
+        keys, steps = [matrix.tobytes() for matrix in self.matrices], {}
+        for key, place in {key: place for place, key in enumerate(keys)}.items():
+            steps[key] = GossipStep(self._graph_at(place), 1.0, matrix=self.matrices[place])
+        return [steps[key] for key in keys]
+
+    def _graph_at(self, place: int) -> Topology:
+        """Return the graph of one of ``matrices``. The order of its matchings breaks ties between leaders."""
+        if self.matrix is not None:
+            if len(self.matrices) == 1 and self.intended_graphs and not self.outside_edges:
+                return self.intended_graphs[0]
+        elif self.has_leaders and self.base_reading is not None:
+            if isinstance(links := self.base_reading.step(place).links, Pairs):
+                return Topology(self.worker_count, links.matchings)
+        return graph_of_weights(self.matrices[place])
 
     @property
     def is_random(self) -> bool:
@@ -346,8 +364,10 @@ class Setting(CheckOptions):
             notes.append("Only the edges of the graph's file count. To check its weights, pass the matrix as --matrix.")
         if self.algorithm.state:
             notes.append("The method keeps a state. Its matrices are those of a run without gradients.")
-        if self.algorithm.centres or self.reading.behaviour.copies:
-            notes.append("Consensus includes the central models and the stored copies of models.")
+        if self.algorithm.centres:
+            notes.append("Consensus includes the central model.")
+        if copies := self.reading.behaviour.copies:
+            notes.append(f"Consensus includes the copies of models that it stores ({plain(', '.join(copies))}).")
         return list(dict.fromkeys(notes))
 
 

@@ -6,8 +6,8 @@ from functools import reduce
 import numpy as np
 import pytest
 
-from aldsgd import ALDSGD, DPSGD
-from aldsgd.graphs import Topology, ring
+from aldsgd import ALDSGD, DPSGD, MATCHA
+from aldsgd.graphs import Topology, paper_graph, ring
 from aldsgd.network import one_process
 from aldsgd.theory import bounds, led_matrices, timeline, worst_case
 from aldsgd.theory.assumptions import check_assumptions
@@ -186,6 +186,12 @@ def test_a_memory_that_only_picks_leaders_gets_the_verdict_of_the_worst_case(opt
     plain = check_assumptions(method=ALDSGD(DPSGD(ring(5)), **options), steps=4096)
     assert checks["consensus"].holds and checks["random_rate"].holds is None
     assert checks["consensus"].low == 0 and plain["worst_rate"].low <= checks["consensus"].high < 1
+
+
+@pytest.mark.parametrize("core", [lambda: DPSGD(paper_graph("100")), lambda: MATCHA(ring(5))])
+def test_such_a_memory_gets_the_closed_form_of_its_base(core):
+    setting = Setting(method=Smoothed(core()), steps=4096)
+    assert setting.has_closed_form and check_assumptions(setting)["consensus"].holds
 
 
 @pytest.mark.filterwarnings("ignore:.*is more than 1")
