@@ -36,12 +36,15 @@ def greedy_rate(steps: Sequence[np.ndarray], rounds: int = 24, starts: int = 8, 
             choice = int(np.square(after).sum(axis=1).argmax())
             vector = after[choice] / max(np.linalg.norm(after[choice]), 1e-300)
             played.append(parts[t % len(parts)][choice])
-        product = np.eye(len(vector))
+        product, scale = np.eye(len(vector)), 0.0
         # Backwards from the end, where the greedy play has settled.
-        for length, part in enumerate(reversed(played), 1):
+        for length, part in enumerate(reversed(played[-8 * len(parts) :]), 1):
             product = product @ part
-            if length % len(parts) == 0 and length <= 8 * len(parts):
-                best = max(best, float(np.abs(np.linalg.eigvals(product)).max() ** (2 / length)))
+            size = np.abs(product).max() or 1.0  # a long product may leave the range of floats
+            product, scale = product / size, scale + math.log(size)
+            if length % len(parts) == 0:
+                radius = np.abs(np.linalg.eigvals(product)).max()
+                best = max(best, float(radius ** (2 / length) * math.exp(2 * scale / length)))
     return best
 
 

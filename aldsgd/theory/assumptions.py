@@ -9,7 +9,8 @@ from typing import Any
 
 from aldsgd.theory.base_rows import check_edges, check_every_step, check_long_run, check_window
 from aldsgd.theory.bound_rows import WRONG_UPDATE, check_bound
-from aldsgd.theory.leader_rows import LEADER_ROWS, check_leaders
+from aldsgd.theory.leader_rows import check_leaders
+from aldsgd.theory.leader_verdicts import LEADER_ROWS
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, join_phases
 from aldsgd.theory.setting import Setting
@@ -132,7 +133,12 @@ def _judge_by_w(setting: Setting, results: dict[str, Result]) -> dict[str, Resul
 
 def _judge_by_c(setting: Setting, results: dict[str, Result], led: dict[str, Result]) -> dict[str, Result]:
     """The rows on a method with leaders, central models or stored copies."""
-    rows = {key: led[key] for key in ("connected", "steady", "consensus") if key in led}
+    rows: dict[str, Result] = {key: led[key] for key in ("connected", "steady", "consensus") if key in led}
+    if "connected" not in led and not setting.obstacle and (declared := _check_declared_exchanges(setting)):
+        # Without the matrices C, only the base algorithm's W shows that the messages have an effect.
+        rows |= declared
+        if declared["connected"].holds and not results["connected"].holds:
+            rows["connected"] = undefined("messages pass between all workers, but W does not connect them")
     mean = led["mixing_columns"]
     if mean.method == "none":
         return rows | {"mean_preserved": mean, "method_bound": mean}

@@ -128,12 +128,16 @@ def _check_rate(setting: Setting, phase: MixingSequence, rows: Result) -> Result
     if setting.is_random:
         return check_closed_rate(Contraction(setting.schedule), CORE.weights)
     if not _is_too_large(phase):
-        return check_sampled_rate(phase) if phase.is_sample else as_rate(*[contraction_rate(matrices)] * 2, "exact")
+        return check_sampled_rate(phase) if phase.is_sample else _exact_rate(matrices)
     if phase.is_inconclusive or phase.drifts:
         return undefined(TOO_FEW_STEPS)
     if len(groups_of_matrices(matrices).sources) > 1:
         return undefined("the workers do not reach consensus", False)
     return Result("r < 1", True, 0.0, 1.0, "bounds") if only_averages(matrices) else undefined(TOO_LARGE)
+
+
+def _exact_rate(matrices: np.ndarray) -> Result:
+    return as_rate(rate := contraction_rate(matrices), rate, "exact")
 
 
 def check_closed_rate(contraction: Contraction, weights: tuple[float, float, float]) -> Result:
@@ -144,19 +148,18 @@ def _check_push_sum(phase: MixingSequence) -> Result:
     """Push-sum converges as fast as the transposed product does, if its weights stay away from zero."""
     if phase.is_sample or _is_too_large(phase):
         return undefined("the rate of push-sum is computed only for a period that is short enough")
-    return as_rate(*[contraction_rate(phase.matrices[::-1].mT)] * 2, "exact")
+    return _exact_rate(phase.matrices[::-1].mT)
 
 
 def _check_gap(setting: Setting, rate: Result, steps_to_consensus: int | None) -> Result:
     if rate.method == "none":
         return rate
     gaps, period = (1 - math.sqrt(rate.largest), 1 - math.sqrt(rate.low)), len(setting.matrices)
-    gap = sum(gaps) / 2
-    text = format_number(gap)
+    text = " to ".join(dict.fromkeys(map(format_number, gaps)))
     if period > 1 and rate.holds and steps_to_consensus is None:
         text += " per step"
         if rate.method == "exact":
-            text += f", {1 - (1 - gap) ** period:.3g} per period of {period} steps"
+            text += f", {1 - (1 - gaps[0]) ** period:.3g} per period of {period} steps"
     return rate._replace(value=text, low=gaps[0], high=gaps[1])
 
 

@@ -15,7 +15,7 @@ from aldsgd.method.step import Step
 from aldsgd.theory.behaviour import Behaviour, observe
 from aldsgd.theory.led_matrices import LedPhase, collect_matrices
 from aldsgd.theory.recordings import MixingSequence
-from aldsgd.theory.running_step import Draw, RunningStep
+from aldsgd.theory.running_step import Draw, RunningStep, are_equal
 from aldsgd.theory.sequence import sequence_of_phase
 from aldsgd.theory.timeline import Phase, Timeline, read_timeline
 from aldsgd.tracking.users_modules import of_the_user
@@ -118,7 +118,7 @@ class Reading:
     def _varies_with_the_seed(self) -> bool:
         run, losses = self.runner(), np.zeros(self.method.n)
         times = (t for phase in self.timeline.phases for t in self.timeline.first_times(phase.steps)[:WATCHED_KINDS])
-        return not all(np.allclose(*(run(t, Draw(losses, seed)).of_models for seed in (0, 1))) for t in times)
+        return not all(are_equal(run(t, Draw(losses, 0)).of_models, run(t, Draw(losses, 1)).of_models) for t in times)
 
     @cached_property
     def sequences(self) -> list[MixingSequence]:
@@ -143,4 +143,6 @@ class Reading:
 def _without_random_parts(step: Step) -> Hashable:
     """Leave out what methods draw anew at each step: the edges, the active workers and random scores."""
     exchanges = tuple((type(each.links), each.rule, each.payload) for each in step.exchanges)
-    return type(step), len(step.before), exchanges, step.losses, isinstance(step.judge, str) and step.judge
+    judge = step.judge if isinstance(step.judge, str) else None
+    form: tuple[object, ...] = type(step), len(step.before), exchanges, step.losses, judge
+    return form

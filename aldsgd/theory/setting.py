@@ -1,37 +1,30 @@
-"""The method that is checked, and what was read of it: its matrices phase by phase, its groups and its edges.
+"""What was read of the method that is checked: its matrices phase by phase, its groups and its edges.
 
 The options build a method, and ``Reading`` runs its code over the whole run. A closed form stands in for the result
 only after ``matches_closed_form`` has compared the two. Modules that import torch are imported where they are needed,
 since a check of given matrices runs without it.
 """
 
-from collections.abc import Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.links import Pairs
-from aldsgd.graphs.schedules import Schedule
-from aldsgd.method.algorithm import Algorithm, names_of, nested
-from aldsgd.method.checks import checked
-from aldsgd.support.errors import ConfigError, brief, plain
+from aldsgd.method.algorithm import Algorithm, names_of
+from aldsgd.support.errors import ConfigError, plain
 from aldsgd.theory.check_options import (
-    LEADER_FIELDS,
-    MODELLED_BASES,
     MOST_LED_WORKERS,
-    CheckOptions,
-    defaults_of_aldsgd,
 )
+from aldsgd.theory.checked_method import CheckedMethod
 from aldsgd.theory.graph_input import graph_of_weights, graphs_of_method, inspect_file, match_to_matrices
 from aldsgd.theory.mixing import GossipStep, base_schedule
-from aldsgd.theory.orders import CORE, Leading
+from aldsgd.theory.orders import CORE
 from aldsgd.theory.recordings import MixingSequence
-from aldsgd.theory.sequence import as_phases, check_worker_count, most_steps, order_by_name, without_warm_up
+from aldsgd.theory.sequence import as_phases, most_steps, order_by_name, without_warm_up
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import long_run
 from aldsgd.theory.written_weights import clean_weights
@@ -42,98 +35,14 @@ if TYPE_CHECKING:
     from aldsgd.theory.method_matrices import Reading
 
 
-class Setting(CheckOptions):
+class Setting(CheckedMethod):
     """One method on one schedule. It takes the arguments of ``CheckOptions``."""
-
-    def _build(self, name: str, options: Mapping[str, Any]) -> Algorithm:
-        """Build a method on the graphs or the schedule."""
-        from aldsgd.baselines.dpsgd import DPSGD
-        from aldsgd.theory.built_methods import build_method
-
-        schedule = self.named_schedule
-        if isinstance(schedule, Schedule):
-            if name != "dpsgd":
-                raise ConfigError(f"build {name} on this Schedule yourself, and pass the instance as the method")
-            return DPSGD(schedule)
-        graphs = () if schedule else self.load_graphs(self.workers)
-        workers = graphs[0].n if graphs else self.workers
-        if workers is None:
-            raise ConfigError(f"the schedule {brief(schedule)} has no fixed size: give the number of workers")
-        rotation = self.rotation_name if len(graphs) > 1 else "uniform"
-        return build_method(
-            name, options, workers=workers, steps=self.steps, graphs=graphs, schedule=schedule, rotation=rotation
-        )
-
-    @cached_property
-    def algorithm(self) -> Algorithm:
-        """The method that the verdict is about, as training would build it."""
-        from aldsgd.theory.built_methods import options_of
-
-        if not self.has_custom_method:
-            return self._aldsgd_on(self._named_base) if self._is_aldsgd_on_base else self._named_base
-        method = self.method
-        if isinstance(method, str):
-            options = dict(self.method_options or {})
-            known = options_of(method, options)
-            method = self._build(method, options | {k: v for k, v in self._leader_arguments.items() if k in known})
-        assert method is not None
-        method = method if getattr(method, "asynchronous", False) else checked(method)
-        check_worker_count(method.n)
-        return method
 
     @cached_property
     def _named_base(self) -> Algorithm:
-        from aldsgd.theory.built_methods import GivenMatrices, WithEdgeWeight
+        from aldsgd.theory.built_methods import GivenMatrices
 
-        if self.matrix is not None:
-            return GivenMatrices(self.schedule)
-        options = {} if (budget := self._of_base("budget", "budget")) is None else {"budget": budget}
-        base = self._build(MODELLED_BASES[self.base_name], options)
-        return base if self.alpha is None else WithEdgeWeight(base, self.alpha)
-
-    def _aldsgd_on(self, core: Algorithm) -> Algorithm:
-        from aldsgd.theory.built_methods import build_method
-
-        options = {**(self.method_options or {})} if self.method == "aldsgd" else {}
-        return build_method("aldsgd", options | self._leader_arguments, workers=core.n, steps=self.steps, core=core)
-
-    @property
-    def _aldsgd_inside(self) -> ALDSGD | None:
-        return next((method for method in nested(self.algorithm) if isinstance(method, ALDSGD)), None)
-
-    def _read(self, method: Algorithm) -> "Reading":
-        from aldsgd.theory.method_matrices import Reading
-
-        return Reading(method, self.lr, self.steps)
-
-    @cached_property
-    def reading(self) -> "Reading":
-        """What the code of the method does."""
-        return self._read(self.algorithm)
-
-    @cached_property
-    def has_leaders(self) -> bool:
-        """Whether the method's averaging depends on the losses, so that it differs from its base algorithm."""
-        if not self.has_custom_method:
-            return self._is_aldsgd_on_base and not (self.probed is not None and self.probed.fault)
-        if not self.reading.has_leaders:
-            return False
-        if self._leader_arguments and not (isinstance(self.method, str) and self._aldsgd_inside):
-            raise ConfigError(f"{plain(self.method_name)} has its own leaders: leave out the options of AL-DSGD")
-        return True
-
-    @cached_property
-    def base_reading(self) -> "Reading | None":
-        """The same for the method without its leaders; None if it has leaders, and no such method inside."""
-        if not self.has_leaders:
-            return self.reading
-        inner = map(self._read, nested(getattr(self.algorithm, "core", None)))
-        return next((reading for reading in inner if not reading.has_leaders), None)
-
-    @property
-    def is_judged_by_c(self) -> bool:
-        """Whether the verdict on the method follows from ``led_phases``, because no fixed W describes its steps."""
-        return self.has_leaders or self.matrix is None and bool(self.obstacle) and not self.reading.behaviour.obstacle
+        return super()._named_base if self.matrix is None else GivenMatrices(self.schedule)
 
     @cached_property
     def led_reading(self) -> "Reading":
@@ -154,13 +63,6 @@ class Setting(CheckOptions):
         return [] if isinstance(found, str) else found
 
     @property
-    def obstacle(self) -> str:
-        """Why no matrices W describe the base algorithm or the probed code; empty if they do."""
-        if self.matrix is not None:
-            return "no mixing matrix describes the code" if self.probed is not None and self.probed.fault else ""
-        return "the method has no base algorithm" if self.base_reading is None else self.base_reading.obstacle_to_w
-
-    @property
     def has_matrices(self) -> bool:
         """Whether ``matrices`` show who averages with whom."""
         return not self.obstacle or bool(self.led_phases)
@@ -175,8 +77,8 @@ class Setting(CheckOptions):
 
         if self.has_modelled_base:
             steps = self.base_steps(self.intended_graphs)
-        elif type(base := self.base_reading.method) is MATCHA:  # whose steps could otherwise only be sampled
-            budget, rotation = vars(base)["made_with"]["budget"], base.rotation
+        elif isinstance(base := self.base_reading.method, MATCHA):  # whose steps could otherwise only be sampled
+            budget, rotation = vars(base)["made_with"].get("budget", self.matcha_budget), base.rotation
             steps = base_schedule(
                 base.graphs, "matcha", rotation=rotation.order, budget=budget, steps_per_epoch=rotation.steps_per_epoch
             )
@@ -254,28 +156,6 @@ class Setting(CheckOptions):
 
         is_one_period = len(self.phases) == 1 and not (self.sequence.is_sample or self.sequence.is_abridged)
         return is_one_period and matches_closed_form(self.led_reading, self.schedule, self.leading)
-
-    @cached_property
-    def leader_options(self) -> dict[str, Any]:
-        """The values of ``LEADER_FIELDS`` at the first step; empty for a method with other leaders than AL-DSGD's."""
-        if not self.has_leaders:
-            chosen = defaults_of_aldsgd() | self._leader_arguments
-            values = {field: chosen[name] for field, name in LEADER_FIELDS.items()}
-            return {field: value(0) if callable(value) else value for field, value in values.items()}
-        if (method := self._aldsgd_inside) is None:
-            return {}
-        arguments = *method.coefficients_at(0), method.order, "lr" if method.scaled else "one"
-        return dict(zip(LEADER_FIELDS, arguments, strict=True))
-
-    @property
-    def leading(self) -> Leading:
-        """The leaders of the closed form."""
-        if not self.leader_options:
-            return CORE
-        c1, c2, p1, p2, order, scale = self.leader_options.values()
-        if order == "released":
-            return Leading.released(c1, c2, p1, p2)
-        return Leading.printed(c1, c2, p1, p2, scale=self.lr if scale == "lr" else 1.0)
 
     @cached_property
     def parts(self) -> list["Setting"]:

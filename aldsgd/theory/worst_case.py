@@ -38,14 +38,7 @@ def lower_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
         step: leading.mixing_matrices(step, step.all_outcomes() if listed else step.sample(count, rng))
         for step in steps
     }
-    return played_rate([matrices[step] for step in schedule], starts=8 if n * len(schedule) <= 128 else 1)
-
-
-def played_rate(steps: Sequence[np.ndarray], starts: int = 2) -> float:
-    """Return a rate that an adversary reaches who picks one of the matrices (D, n, n) of each step of a period."""
-    # Scaling keeps the products of a diverging schedule within the range of floats.
-    scale = max(1.0, *(float(np.abs(choices).max()) for choices in steps))
-    return scale**2 * greedy_rate([choices / scale for choices in steps], starts=starts)
+    return greedy_rate([matrices[step] for step in schedule], starts=8 if n * len(schedule) <= 128 else 1)
 
 
 def _fixed_order_rate(schedule: Sequence[GossipStep], leading: Leading, losses: np.ndarray) -> float:

@@ -143,6 +143,25 @@ def test_an_edit_of_the_product_with_w_is_seen(monkeypatch):
     assert checks["connected"].holds is checks["consensus"].holds is checks["bound"].holds is False
 
 
+@pytest.mark.parametrize(
+    "options, connected", [({"alpha": 0.0, "w_n": 0.3}, True), ({"lambda_tau": 1.0, "lambda_n": 0.0}, False)]
+)
+def test_the_groups_are_those_of_the_matrices_with_leaders(options, connected):
+    checks = check_assumptions(**SHORT, **options)
+    assert checks["connected"].holds is checks["consensus"].holds is connected
+
+
+def test_the_phases_of_a_variant_are_named_although_its_leaders_are_left_out():
+    checks = check_assumptions(**SHORT, method="aldsgd", method_options={"timing": "late"}, leaders=False)
+    assert checks["connected"].holds and checks["steady"].low == 2
+
+
+@pytest.mark.filterwarnings("ignore:.*is more than 1")
+def test_the_worst_case_is_played_over_the_restarts_of_a_period():
+    checks = check_assumptions(**SHORT, method="aldsgd", method_options={"period": 2, "p1": 9.0})
+    assert checks["worst_rate"].holds is False and checks["worst_rate"].low > checks["random_rate"].low
+
+
 def test_edges_that_a_method_uses_outside_its_graph_are_named():
     edges = check_assumptions(**SHORT, method="allreduce", leaders=False)["edges_used"]
     assert edges.holds is False and edges.value.endswith("2 used but NOT in the graph: 0-2, 1-3")
@@ -188,7 +207,7 @@ def test_a_memory_that_only_picks_leaders_gets_the_verdict_of_the_worst_case(opt
     assert checks["consensus"].low == 0 and plain["worst_rate"].low <= checks["consensus"].high < 1
 
 
-@pytest.mark.parametrize("core", [lambda: DPSGD(paper_graph("100")), lambda: MATCHA(ring(5))])
+@pytest.mark.parametrize("core", [lambda: DPSGD(paper_graph("100")), lambda: MATCHA(ring(5), budget=0.9)])
 def test_such_a_memory_gets_the_closed_form_of_its_base(core):
     setting = Setting(method=Smoothed(core()), steps=4096)
     assert setting.has_closed_form and check_assumptions(setting)["consensus"].holds
