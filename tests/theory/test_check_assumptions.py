@@ -109,6 +109,15 @@ class Reference:
             maps.append(((flat.T * chances) @ flat).reshape(n, n, n, n).transpose(0, 2, 1, 3).reshape(n * n, n * n))
         return np.abs(np.linalg.eigvals(reduce(np.matmul, maps[::-1]))).max() ** (1 / len(maps))
 
+    def block_factors(self, longest):
+        """Yield each tau with the largest expected factor of a block of tau steps of the base algorithm."""
+        period = len(self.steps)
+        steps = [[(p, self.gossip(edges)) for p, edges in step] for step in self.steps]
+        moments = [np.eye(self.n) - 1 / self.n] * period
+        for tau in range(1, longest + 1):
+            moments = [sum(p * w.T @ moments[(t + 1) % period] @ w for p, w in steps[t]) for t in range(period)]
+            yield tau, max(np.linalg.norm(moments[k * tau % period], 2) for k in range(period))
+
     def simulate(self, alpha, steps=600, runs=300, **changes):
         """log10 of the factor by which the mean consensus distance changes over the second half of a simulation.
 
@@ -173,20 +182,26 @@ def compare(checks, reference):
 
     if groups > 1 or rho > 1 + 1e-9:
         assert math.isnan(checks["bound"].low) and checks["bound"].holds is False
-    elif rho < 1 - 1e-9:
-        limit = min(1, (rho**-0.5 - 1) / 4) if rho > 1e-12 else 1
-        lr, slack = reference.coefficients["lr"], 1 - math.sqrt(rho)
-        if lr > limit:
-            lr = advised_lr(checks)
-            assert 0.99 * limit <= lr <= limit * (1 + 1e-6)
-        stepwise = rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
-        drift, noise = math.sqrt(rho) / slack, math.sqrt(rho * (1 - 1 / n) / (1 - rho))
-        blockwise = (lr * (noise + drift) / (1 - lr * drift)) ** 2
-        bound = 2 / (lr * 4096) + lr / n + min(stepwise, blockwise)
-        assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
-        assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
-    else:
-        assert checks["tau"].low > 1 and checks["bound"].low > 0 and "from τ" in checks["bound"].value
+        return
+    sums = [
+        (2 * (tau - 1) + tau * q**0.5 / (1 - q**0.5), 2 * (tau - 1) + tau * q / (1 - q))
+        for tau, q in reference.block_factors(80)
+        if q < 1 - 1e-9
+    ]
+    lr, limit = reference.coefficients["lr"], max(1 / max(1, 4 * drift) for drift, _ in sums)
+    if lr > limit:
+        lr = advised_lr(checks)
+        assert 0.99 * limit <= lr <= limit * (1 + 1e-6)
+    distances = [
+        (lr * (math.sqrt(noise * (1 - 1 / n)) + drift) / (1 - lr * drift)) ** 2
+        for drift, noise in sums
+        if 4 * lr * drift <= 1 + 1e-9
+    ]
+    if rho < 1 - 1e-9 and 4 * lr * math.sqrt(rho) <= (slack := 1 - math.sqrt(rho)):
+        distances.append(rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2)))
+    bound = 2 / (lr * 4096) + lr / n + min(distances)
+    assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
+    assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
 
 
 @pytest.mark.long

@@ -209,7 +209,7 @@ VARIANTS = {
         True,
     ),
     "MATCHA splits": (lambda: changing(MATCHA, range(LATE, 10**6), lambda *_: HALVES), False, True, None),
-    "stops in its update": (lambda: Stopping(ring(WORKERS)), False, True, None),
+    "stops in its update": (lambda: Stopping(ring(WORKERS)), False, True, False),
     "leaders overshoot": (lambda: ALDSGD(DPSGD(ring(4)), p1=lambda t: 0.2 + 2.8 * (t >= LATE)), False, False, False),
     "leaders decay": (lambda: Decaying(DPSGD(ring(WORKERS))), True, False, False),
     "the worst leads": (lambda: Turning(DPSGD(ring(WORKERS))), True, False, False),

@@ -8,7 +8,7 @@ import pytest
 
 from aldsgd import ConfigError
 from aldsgd.graphs import Rotation, paper_set, ring
-from aldsgd.theory import bounds
+from aldsgd.theory import bounds, timeline
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices
 from aldsgd.theory.orders import CORE, period_moments
@@ -66,7 +66,8 @@ def ratios(seed):
 
 
 @pytest.mark.long
-def test_the_bound_holds_on_exact_expected_trajectories():
+def test_the_bound_holds_on_exact_expected_trajectories(monkeypatch):
+    monkeypatch.setattr(timeline, "LEAST_STEPS", 128)
     smallest = np.min([ratios(seed) for seed in range(240)], axis=0)
     print(f"smallest ratio to the true value: consensus distance {smallest[0]:.3f}, gradient {smallest[1]:.3f}")
     assert (smallest >= 1).all() and (smallest < 2).all()
