@@ -50,6 +50,7 @@ from experiments.cli.checker_inputs import (
     matrix_source,
     method_option,
     run_probe,
+    take_split,
     with_method_options,
 )
 from experiments.cli.checker_origin import Origin
@@ -149,7 +150,12 @@ def build_parser() -> Parser:
         help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {SCHEDULES}; "
         "FILE:NAME chooses one array of a file; repeat the option to rotate several graphs",
     )
-    add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")
+    add(
+        "--workers",
+        type=int,
+        metavar="N",
+        help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS}; default: 8)",
+    )
     add(
         "--graphs", type=int, metavar="N", help="number of rotating copies of the graph (default: 1; 2 without --graph)"
     )
@@ -199,7 +205,7 @@ def build_parser() -> Parser:
         "--steps",
         type=int,
         metavar="K",
-        help=f"number of steps of the run, all of which are judged (default: {Setting.steps}, 200 epochs); with "
+        help=f"number of steps of the run, which is judged phase by phase (default: {Setting.steps}, 200 epochs); with "
         "--probe, the number of steps to record (default: 256)",
     )
 
@@ -300,6 +306,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if timeout is not None and probe is None:
         raise ConfigError("--timeout only applies to --probe")
     network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
+    split = take_split(network, has_report=report is not None)
     files = options.get("matrix", [])
     if probe is not None:
         options = run_probe(probe, options, timeout=timeout)
@@ -333,7 +340,9 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
 
         origin = Origin(sys.argv[1:] if arguments is None else arguments, [probe] if probe else files)
         named = report if isinstance(report, Path) else None
-        for path in write_report(named, setting, checks, origin, notes=notes, with_verdict=not (options or network)):
+        for path in write_report(
+            named, setting, checks, origin, notes=notes, with_verdict=not (options or network), split=split
+        ):
             print(f"Wrote {path}", file=sys.stderr)
     is_own_setting = bool(options.keys() - {name for _, name, _ in CONSTANTS} - {"steps"})
     if (strict or is_own_setting) and not (checks["connected"].holds and checks["consensus"].holds):

@@ -15,6 +15,7 @@ from aldsgd.theory.orders import CORE
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, join_phases
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import Checks
+from aldsgd.theory.timeline import name_steps
 from aldsgd.theory.verdicts import Check, Result, undefined
 from aldsgd.theory.windows import WindowSearch
 
@@ -83,6 +84,8 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
     results |= _judge_by_c(setting, results, led) if setting.is_judged_by_c else _judge_by_w(setting, results)
     if setting.has_matrices:
         results["edges_used"] = check_edges(setting)
+    if results["steady"].holds:  # a short run is read beyond its end to find its period
+        results["steady"] = results["steady"]._replace(value=f"one phase, {name_steps(range(setting.steps))}")
     checks = {}
     for key, (assumption, consequence) in ASSUMPTIONS.items():
         result = results[key]

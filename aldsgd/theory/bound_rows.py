@@ -49,8 +49,9 @@ def check_bound(setting: Setting, search: WindowSearch, results: dict[str, Resul
     flags = ", ".join(f"--{name}" for name in CONSTANTS if getattr(setting, name) is None)
     no_value = undefined(f"its value needs the constants of your problem ({flags})")
     if setting.smoothness is None:
-        limit = round_down(max(bound.largest_step(1.0) for bound in bounds))
-        return {"step_size": Result(f"it needs ηL ≤ {in_full(limit)}", None, method="none"), "bound": no_value}
+        widest = max(bounds, key=lambda bound: bound.largest_step(1.0))
+        needs = f"it needs ηL ≤ {in_full(round_down(widest.largest_step(1.0)))}; {widest.name}"
+        return {"step_size": Result(needs, None, method="none"), "bound": no_value}
 
     limit = max(bound.largest_step(setting.smoothness) for bound in bounds)
     _, printed_limit = round_inward(0.0, limit, setting.lr, 3)

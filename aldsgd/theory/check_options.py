@@ -48,7 +48,7 @@ class CheckOptions:
     Args:
         graph: a name such as "ring", the path of a graph file, a ``Topology``, a networkx graph, or a list of these
             that rotate. It may also be a schedule such as "one_peer". The default is the paper's 100 % graphs.
-        workers: the number of workers, for a graph whose name does not fix it.
+        workers: the number of workers, for a graph whose name does not fix it; 8 by default.
         graphs: how many rotating copies of ``graph`` to use: 2 in the paper's setting, otherwise 1.
         rotation: "uniform" (A, B, C, A, ...), which is the default here and in training, or "released" (the order in
             the authors' code, which restarts with each epoch).

@@ -8,13 +8,14 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.checks import checked
-from aldsgd.support.errors import ConfigError, brief, plain
+from aldsgd.support.errors import ConfigError, plain
 from aldsgd.theory.check_options import (
     LEADER_FIELDS,
     MODELLED_BASES,
     CheckOptions,
     defaults_of_aldsgd,
 )
+from aldsgd.theory.graph_input import DEFAULT_WORKERS
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.sequence import check_worker_count
 
@@ -36,9 +37,7 @@ class CheckedMethod(CheckOptions):
                 raise ConfigError(f"build {name} on this Schedule yourself, and pass the instance as the method")
             return DPSGD(schedule)
         graphs = () if schedule else self.load_graphs(self.workers)
-        workers = graphs[0].n if graphs else self.workers
-        if workers is None:
-            raise ConfigError(f"the schedule {brief(schedule)} has no fixed size: give the number of workers")
+        workers = graphs[0].n if graphs else self.workers or DEFAULT_WORKERS
         rotation = self.rotation_name if len(graphs) > 1 else "uniform"
         return build_method(
             name, options, workers=workers, steps=self.steps, graphs=graphs, schedule=schedule, rotation=rotation

@@ -96,7 +96,7 @@ def _describe_base(setting: Setting) -> str:
     if setting.sequence.is_sample:
         return f"{base} with a sample of {len(setting.matrices)} matrices W"
     matrices = "a fixed W" if len(setting.matrices) == 1 else f"a sequence of {len(setting.matrices)} matrices W"
-    return f"{base} with {matrices} (α = 1 stands for these weights)"
+    return f"{base} with {matrices}; α scales all weights between workers, and is 1 here"
 
 
 def _describe_leaders(setting: Setting) -> str:
@@ -107,5 +107,5 @@ def _describe_leaders(setting: Setting) -> str:
     when = " at step 0" if setting.has_leaders and setting.algorithm.tells_time else ""
     return (
         f"w_N = {c1:g}, w_τ = {c2:g}, λ_N = {p1:g}, λ_τ = {p2:g}{when}, {order} order{pull}; "
-        f"total weight ω = {sum(setting.leading.weights[1:]):.4g}"
+        f"the two leaders' total weight is ω = {sum(setting.leading.weights[1:]):.4g}"
     )

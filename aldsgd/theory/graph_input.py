@@ -16,6 +16,9 @@ from aldsgd.theory.sequence import as_sequence, check_worker_count, order_by_nam
 
 #: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
 GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))
+_WITH_OWN_SIZE = {"paper:", "matcha:", "torus:", "file:"}
+#: The size of a graph or a schedule whose name does not fix it, as in a run.
+DEFAULT_WORKERS = 8
 
 
 def is_schedule(graph: Any) -> bool:
@@ -26,6 +29,8 @@ def is_schedule(graph: Any) -> bool:
 
 
 def load_graph(graph: Any, workers: int | None) -> Topology:
+    if workers is None and isinstance(graph, str) and _kind_of(graph) in GRAPH_NAMES - _WITH_OWN_SIZE:
+        workers = DEFAULT_WORKERS
     topology = _as_topology(graph, workers)
     check_worker_count(topology.n)
     if workers not in (None, topology.n):
@@ -33,6 +38,10 @@ def load_graph(graph: Any, workers: int | None) -> Topology:
     if not topology.edges:
         raise ConfigError(f"the graph {plain(topology.name)} has no edges, so there is nothing to check")
     return topology
+
+
+def _kind_of(name: str) -> str:
+    return "".join(name.partition(":")[:2])
 
 
 def _as_topology(graph: Any, workers: int | None) -> Topology:
@@ -47,7 +56,7 @@ def _as_topology(graph: Any, workers: int | None) -> Topology:
             f"{brief(graph)} is not a name, a path, a Topology or a networkx graph; pass weights as matrix=..., and "
             "edges as Topology.from_edges(n, edges)"
         )
-    if "".join(graph.partition(":")[:2]) in GRAPH_NAMES:
+    if _kind_of(graph) in GRAPH_NAMES:
         return parse(graph, workers)
     path, key = split_array_name(graph)
     if key is not None:

@@ -111,7 +111,7 @@ def join_phases(phases: Sequence[PhaseResult]) -> tuple[Result, Result, Result]:
     if last.steps is None:
         return last.connected, last.rate, undefined("the matrices belong to no run")
     if len(phases) == 1:
-        return last.connected, last.rate, Result(f"{name_steps(last.steps)} form one phase", True, 1)
+        return last.connected, last.rate, Result("one phase", True, 1)
     timed = [(phase.steps, phase) for phase in phases if phase.steps is not None]
     lines = (f"{name_steps(steps)}: {_summarise(phase)}" for steps, phase in timed)
     listing = Result("; ".join(lines), False, len(phases))

@@ -11,6 +11,8 @@ from aldsgd.theory.verdicts import Check
 from aldsgd.tracking.certified import edits
 
 VERDICTS = {True: "yes", False: "NO", None: "unknown"}
+#: How the note on a row begins whose failure is part of the method's design.
+EXPECTED = "NO is expected"
 _LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", "alpha_range", "weight_range")
 _BASE_ROWS = (
     "w_symmetric",
@@ -31,7 +33,10 @@ _LEGEND = (
     "step multiplies the workers' expected squared distance from their mean by the contraction rate r. Without "
     "leaders, a single step multiplies it by at most ρ."
 )
-_ESTIMATE_NOTE = "Values marked (estimate) come from a sample, and a range for such a rate is its 99 % interval."
+_ESTIMATE_NOTE = (
+    "Values marked (estimate) come from a sample. A range for such a rate is its 99 % interval, or its spread over the "
+    "run if the weights keep changing."
+)
 _UNKNOWN_NOTE = 'For the worst case, "unknown" means that the bounds found do not show whether r is below 1.'
 
 
@@ -56,11 +61,10 @@ def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Ro
     keys: dict[str, tuple[str, ...]]
     first = ("connected",) if checks["steady"].holds is not False else ("steady", "connected")
     if setting.has_leaders:
-        # The verdict on consensus needs its own row where it is not simply that of random leaders.
-        own = () if checks["consensus"].value == checks["random_rate"].value else ("consensus",)
-        keys = {heading(setting): (*first, *_LEADER_ROWS, *own, "method_bound"), "Its base algorithm": base}
+        own = (*first, "consensus", *_LEADER_ROWS, "method_bound")
+        keys = {heading(setting): own, "Its base algorithm": base}
     else:
-        keys = {heading(setting): (*first, *(base or ("consensus",)))}
+        keys = {heading(setting): (*first, "consensus", *base)}
         if base and checks["mixing_rows"].method != "none":
             keys["If AL-DSGD runs on top"] = _LEADER_ROWS
     return {
@@ -79,11 +83,11 @@ def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
     check = checks[key]
     consequence = check.consequence if check.holds is False else ""
     if consequence and key == "mixing_columns" and setting.leading != CORE:
-        consequence = f"NO is expected with leaders. {consequence}"
+        consequence = f"{EXPECTED} with leaders. {consequence}"
     if consequence and key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
-        consequence = "NO is expected with push-sum, which has a bound of its own."
+        consequence = f"{EXPECTED} with push-sum, which has a bound of its own."
     if consequence and key == "w_rows" and setting.matrix is None and setting.reading.behaviour.weight:
-        consequence = "NO is expected with push-sum, which has a bound of its own."
+        consequence = f"{EXPECTED} with push-sum, which has a bound of its own."
     return Row(check.assumption, VERDICTS[check.holds], check.value, consequence)
 
 

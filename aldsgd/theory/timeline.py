@@ -97,7 +97,8 @@ def read_timeline(
             break
     else:
         phases.append(Phase(range(len(reader.ids), steps), 0, 0))
-    if len(phases) > 1 and len(reader.ids) > steps:  # what changes after the end of the run does not count
+    # What changes after the end of the run does not count.
+    if len(reader.ids) > steps and (len(phases) > 1 or not phases[0].rhythm):
         phases = _find_phases(np.array(reader.ids[:steps]), np.array(reader.form_ids)[reader.ids[:steps]])
     return Timeline(list(reader.kinds), reader.ids, phases)
 

@@ -10,7 +10,6 @@ from aldsgd.theory.bounds import window_sums
 from aldsgd.theory.consensus import block_factors
 from aldsgd.theory.mixing import distinct
 from aldsgd.theory.recordings import MixingSequence
-from aldsgd.theory.rounding import round_up
 from aldsgd.theory.samples import by_position
 from aldsgd.theory.sequence import MOST_ENTRIES
 from aldsgd.theory.setting import Setting
@@ -21,8 +20,8 @@ LONGEST_ACROSS_PHASES = 128
 
 
 def format_factor(q: float) -> str:
-    """Round q up, to three digits beyond its leading nines."""
-    return f"{round_up(round(q, 12), 3 - min(int(math.log10(1 - q)), 0)):.10g}"
+    """Round q to three digits beyond its leading nines."""
+    return f"{round(q, 12):.{3 - min(int(math.log10(1 - q)), 0)}g}"
 
 
 def reason_against_moments(phase: MixingSequence) -> str:

@@ -123,9 +123,21 @@ def add_network_options(parser: argparse.ArgumentParser) -> None:
     add("--batch", type=int, metavar="N", help="size of a mini-batch")
     add("--weight-decay", type=float, metavar="X", help="weight decay")
     add("--augment", action=argparse.BooleanOptionalAction, help="crop and flip the images at random")
-    add("--split", metavar="NAME", help="how the data is divided among the workers, such as iid or dirichlet")
+    add("--split", metavar="NAME", help="how the data is divided, also in a report's training: iid or dirichlet")
     add("--dirichlet-alpha", type=float, metavar="X", help="concentration of the Dirichlet split")
     add("--seed", type=int, metavar="N", help="seed of the initial weights and of the samples")
+
+
+def take_split(network: dict[str, Any], *, has_report: bool) -> dict[str, Any]:
+    """Return the options that divide the data. If only a report's training needs them, remove them from ``network``."""
+    if "dirichlet_alpha" in network:
+        network.setdefault("split", "dirichlet")
+    split = {name: network[name] for name in ("split", "dirichlet_alpha") if name in network}
+    if split and network == split:
+        if not has_report:
+            raise ConfigError("the split of the data changes no verdict: add --report, or --model to estimate zeta")
+        network.clear()
+    return split
 
 
 def estimate_from_network(
@@ -137,7 +149,10 @@ def estimate_from_network(
     if folder and ":" in folder and not os.path.exists(folder) and "dataset" not in options:  # such as table:FILE
         options["dataset"], folder = folder, None
     if saved is None and not options.keys() & {"model", "dataset"}:
-        raise ConfigError("to estimate the constants, give --model and --dataset, or --saved-model")
+        flag = "--" + min(options.keys() - {"workers"}, default="data").replace("_", "-")
+        raise ConfigError(
+            f"{flag} is for estimating the bound's constants: give --model and --dataset, or --saved-model"
+        )
     missing = [constant for constant in ESTIMATED if constant[0] not in given]
     if not missing:
         raise ConfigError("all four constants are given, so there is nothing to estimate: leave out the model")

@@ -105,13 +105,13 @@ class Origin:
         made = environment()
         version = f"aldsgd {made['versions']['aldsgd']}"
         if made["commit"]:
-            version += f", commit {made['commit'][:8]}" + " with uncommitted changes" * (not made["clean"])
+            version += f", commit {made['commit'][:8]}" + " with changed or added files" * (not made["clean"])
         edited = [
             _with_hash(name, source.kept(source.project_files()[name])) for name in dict.fromkeys(map(file_of, edits()))
         ]
         lines = {
             "Code": self.without_folders(code),
-            "Edits of the project": ", ".join(edited) or "none",
+            "Edits of the training code": ", ".join(edited) or "none",
             "Input files": ", ".join(self._files()),
             "Command": call("check_assumptions", *map(self.without_folders, self._expanded)),
             "Version": version,

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import jinja2
 import numpy as np
@@ -19,7 +19,7 @@ from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.description import describe
 from aldsgd.theory.setting import Setting
-from aldsgd.theory.table import Row, as_html, assumed, heading, legend, sections
+from aldsgd.theory.table import EXPECTED, Row, as_html, assumed, heading, legend, sections
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_summary import paper_verdict, summarise, summarise_base
 from experiments.report.cells import Table
@@ -32,8 +32,8 @@ from figures.sheets import restyled
 
 DEFAULT_FILE = Path("theory_check.html")
 THEOREM = (
-    "The assumptions are those of the standard proofs for decentralized SGD. We have not seen the paper's own theorem "
-    "for AL-DSGD."
+    "The assumptions are those of the standard proofs for decentralized SGD. The authors of this checker have not seen "
+    "the paper's own theorem for AL-DSGD."
 )
 _OPTION = r"(?<![^ (])--[a-z]"
 
@@ -54,8 +54,12 @@ def write_report(
     *,
     notes: Sequence[str],
     with_verdict: bool,
+    split: Mapping[str, Any],
 ) -> list[Path]:
-    """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths."""
+    """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths.
+
+    ``split`` holds the options that divide the data of the short training.
+    """
 
     def public(text: str) -> str:
         return without_advice(origin.without_folders(text.removeprefix("none: ")))
@@ -74,7 +78,7 @@ def write_report(
         described = [(label, text) for label, text in described if label != "Leaders"]
     assumptions = public_lines(("Assumed", note) for note in (*assumed(setting), *notes))
     answer = [line for line in summarise(setting, checks).items() if line[0] != "Edited code"]  # the origin has them
-    about_training, curves = _training_pictures(setting, checks)
+    about_training, curves = _training_pictures(setting, checks, split)
     origin_lines = list(origin.describe(code).items())
     page = _render(
         title=origin.without_folders(title),
@@ -91,8 +95,8 @@ def write_report(
         curves=curves,
     )
     sentences = [f"{label}: {text}." for label, text in (*origin_lines, *described)]
-    caption = " ".join([THEOREM, *sentences, *(note for _, note in assumptions), legend(checks)])
-    return _write(path, page, _as_latex(table, caption))
+    details = " ".join([*sentences, *(note for _, note in assumptions), legend(checks)])
+    return _write(path, page, _as_latex(table, details))
 
 
 def _name_subject(setting: Setting, origin: Origin) -> tuple[str, str]:
@@ -134,12 +138,15 @@ def _write(path: Path | None, page: str, latex: str) -> list[Path]:
     return [written, write_output((path or DEFAULT_FILE).with_suffix(".tex"), latex.encode(errors="replace"), advice)]
 
 
-def _as_latex(table: Mapping[str, Sequence[Row]], caption: str) -> str:
+def _as_latex(table: Mapping[str, Sequence[Row]], details: str) -> str:
     lines = []
     for title, rows in table.items():
         lines.append({"Assumption": f"**{title}**", "Holds": "", "Value": ""})
-        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value} for row in rows]
-    return to_latex(Table.of(caption, lines, title="Assumptions of the convergence theory"), "assumptions") + "\n"
+        for assumption, verdict, value, consequence in rows:
+            note = f". {consequence}" if consequence.startswith(EXPECTED) else ""
+            lines.append({"Assumption": assumption, "Holds": verdict, "Value": value + note})
+    whole = Table.of(THEOREM, lines, title="Assumptions of the convergence theory")._replace(notes=details)
+    return to_latex(whole, "assumptions") + "\n"
 
 
 def _as_data_url(figure: Figure) -> str:
@@ -155,7 +162,9 @@ def _graph_picture(setting: Setting) -> Picture | None:
     return Picture("The graph and its groups", _as_data_url(plot_groups(setting)), caption)
 
 
-def _training_pictures(setting: Setting, checks: Mapping[str, Check]) -> tuple[str, list[Picture]]:
+def _training_pictures(
+    setting: Setting, checks: Mapping[str, Check], split: Mapping[str, Any]
+) -> tuple[str, list[Picture]]:
     """Train the method, and return a description of the run with the two figures."""
     if setting.matrix is not None and setting.obstacle:
         return f"Nothing was trained, because {setting.obstacle}.", []
@@ -163,11 +172,14 @@ def _training_pictures(setting: Setting, checks: Mapping[str, Check]) -> tuple[s
         return f"Nothing was trained, because the digits suffice for up to {short_training.MOST_WORKERS} workers.", []
     if setting.algorithm.asynchronous:
         return "Nothing was trained, because the method is asynchronous.", []
-    training = short_training.train_briefly(setting.algorithm, setting.lr)
+    training = short_training.train_briefly(setting.algorithm, setting.lr, **split)
+    shards = f"{split.get('split', 'iid')} shards"
+    shards += f" with concentration {split['dirichlet_alpha']:g}" if "dirichlet_alpha" in split else ""
     measured, steps = training.measured, len(training.gradients)
     text = (
         f"The method trained an MLP on the digits for {steps} steps, with plain SGD in float64, η = {setting.lr:g} and "
-        f"mini-batches of {short_training.BATCH}. Each worker started from a different model. This is one seed."
+        f"mini-batches of {short_training.BATCH}, on {shards}. Each worker started from a different model. This is "
+        "one seed."
     )
     if steps < short_training.STEPS:
         text += f" Training diverged: in the next step, the consensus distance exceeded {short_training.DIVERGED:g}."

@@ -322,6 +322,11 @@ def test_a_graph_file_is_described_with_its_own_numbers(tmp_path, prefix, first,
     assert check_assumptions(setting)["connected"].value.startswith(f"workers {3 + first} and {4 + first} are")
 
 
+@pytest.mark.parametrize("graph, workers", [("ring", 8), ("one_peer", 8), ("erdos_renyi:0.9", 8), ("torus:3x3", 9)])
+def test_a_graph_without_a_size_has_the_workers_of_a_run(graph, workers):
+    assert Setting(graph=graph).worker_count == workers
+
+
 def test_the_help_and_the_error_list_the_same_graphs(capsys):
     for arguments in (["--help", "all"], ["--graph", "rign"], ["--graph", "ring:4"]):
         with pytest.raises(SystemExit):
@@ -441,7 +446,7 @@ def test_the_colour_bar_has_round_ticks():
         ("--steps 0", "steps must be a number"),
         ("--graphs 0", "graphs = 0"),
         ("--graphs 4", "1 to 3 graphs"),
-        ("--graph ring", "give the number of workers"),
+        ("--dirichlet-alpha 0.1", "add --report"),
         ("--graph ring --workers 100000", "2 to 1024 workers"),
         ("--graph ring --workers 65 --base matcha", "2 to 64 workers"),
         ("--graph torus:9x9 --method matcha", "2 to 64 workers"),
@@ -449,7 +454,6 @@ def test_the_colour_bar_has_round_ticks():
         ("--method dpsgd --budget 0.3", "leave out --budget"),
         ("--graph ring --workers 1000 --graphs 20", "up to 16 rotating graphs"),
         ("--graph ring --workers 4 --exact-weights", "leave out --period"),
-        ("--graph one_peer", "give the number of workers"),
         ("--graph one_peer --graph ring --workers 4", "does not rotate"),
         ("--matrix w.txt --method gt", "leave out --matrix"),
         ("--matrix w.txt --period 2", "leave out --period"),

@@ -62,6 +62,7 @@ def test_the_page_and_the_latex_table_have_the_rows_of_the_terminal(tmp_path, ca
 
     latex = (tmp_path / "check.tex").read_text(encoding="utf-8")
     assert latex.count(r" \\") == len(rows) + 3 and latex.count("-{}-") == 3 and r"w\_N" not in latex
+    assert "NO is expected" in latex and "reaches consensus" in latex
     if shutil.which("pdflatex"):
         document = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{check}\end{document}"
         (tmp_path / "paper.tex").write_text(document)
@@ -83,6 +84,17 @@ def test_a_method_that_fails_still_gets_its_report(options, pictures, sentence, 
     page = BeautifulSoup((tmp_path / "check.html").read_text(encoding="utf-8"), "html.parser")
     assert len(page.select("img")) == pictures and sentence in page.get_text()
     assert np.isin([cell.get_text() for cell in page.select("td[class]")], ["NO", "unknown"]).any()
+
+
+@pytest.mark.long
+def test_the_training_of_a_report_has_the_split_that_it_names(tmp_path):
+    options = "--graph ring --workers 4 --dirichlet-alpha 0.1 --report".split()
+    main(arguments=[*options, str(tmp_path / "check.html")])
+    text = (tmp_path / "check.html").read_text(encoding="utf-8")
+    assert "on dirichlet shards with concentration 0.1" in text and "diverged" not in text
+    method = DPSGD(ring(4))
+    skewed = short_training.train_briefly(method, 0.1, split="dirichlet", dirichlet_alpha=0.1)
+    assert skewed.measured.distance[-1] > 2 * short_training.train_briefly(method, 0.1).measured.distance[-1]
 
 
 @pytest.fixture

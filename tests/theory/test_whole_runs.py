@@ -64,6 +64,11 @@ def test_steps_that_are_too_many_to_read_are_sampled():
 
 def test_what_changes_after_the_run_does_not_count():
     assert phases_of(lambda t: "ab"[t >= 2000], 1000) == [(0, 1000, 1)]
+    assert phases_of(lambda t: (t,), 1000) == [(0, 1000, 0)]
+
+
+def test_a_short_run_is_named_as_it_was_given():
+    assert check_assumptions(graph="ring", steps=60, leaders=False)["steady"].value == "one phase, steps 0 to 59"
 
 
 def test_post_local_sgd_gets_the_bound_of_its_local_steps():
