@@ -80,7 +80,7 @@ def split(
 def check_alpha(kind: str, alpha: float | None) -> None:
     """Raise ConfigError for a Dirichlet alpha that has no effect."""
     if kind != "dirichlet" and alpha is not None:
-        raise ConfigError(f"the Dirichlet alpha {alpha} has no meaning for the {kind} split: leave it out")
+        raise ConfigError(f"the Dirichlet alpha {alpha} has no meaning for the {kind} split: use the dirichlet split")
 
 
 def _dirichlet(labels: np.ndarray, n: int, alpha, min_size: int, draws) -> list[np.ndarray]:

@@ -41,7 +41,8 @@ class Settings(TrainingOptions, RecordsGiven):
             classes ``SGD``, ``Adam`` and ``AdamW`` stand for their names, with PyTorch's default weight decay.
         schedule: A name, or a function that takes the optimizer and returns a learning-rate scheduler.
         schedule_per: Whether that scheduler is stepped once per "step" or once per "epoch".
-        split: A name, or a list with one array of sample indices per worker.
+        split: A name, or a list with one array of sample indices per worker. The default is "iid", or "dirichlet" if
+            ``dirichlet_alpha`` is given.
         link: The latency and bandwidth from which communication time is modelled.
         clock: Train in virtual time, as the asynchronous methods do (``aldsgd.asynchronous.virtual_time``).
         device: The torch device on which this process trains.
@@ -90,6 +91,8 @@ class Settings(TrainingOptions, RecordsGiven):
                 object.__setattr__(self, entry.name, python(getattr(self, entry.name)))
         object.__setattr__(self, "device", str(self.device))
         object.__setattr__(self, "precision", str(self.precision).removeprefix("torch."))
+        if self.dirichlet_alpha is not None and "split" not in self.given:
+            object.__setattr__(self, "split", "dirichlet")
         if callable(self.augment):
             raise ConfigError(
                 "augment = True crops and flips, and takes no function; apply yours in the model's forward"

@@ -21,5 +21,5 @@ class Softmax(ALDSGD):
 
 
 if __name__ == "__main__":
-    setting = dict(graph=graphs.ring(8), split="dirichlet", dirichlet_alpha=0.3)
+    setting = dict(graph=graphs.ring(8), dirichlet_alpha=0.3)
     compare([DPSGD, ALDSGD, Softmax], "mlp", load("digits"), **setting).save("softmax", width=3.15)  # .tex and .pdf

@@ -26,6 +26,7 @@ CASES = {
     "download = 'no' must be": lambda: load("digits", download="no"),
     "allow_disconnected = 'no' must be": lambda: DPSGD(ring(3), allow_disconnected="no"),
     "Dirichlet alpha 0.1 has no meaning": lambda: trained(split=[[0], [1], [2]], dirichlet_alpha=0.1),
+    "for the iid split: use the dirichlet split": lambda: trained(split="iid", dirichlet_alpha=0.1),
     "below the minimum of 2": lambda: trained(split=[[0], [1], [2]], min_shard=2),
     "sharpness has no effect": lambda: ALDSGD(DPSGD(ring(3)), sharpness=3.0),
     "force_scale has no effect": lambda: ALDSGD(DPSGD(ring(3)), force_scale="lr"),
@@ -43,3 +44,7 @@ CASES = {
 def test_an_argument_without_effect_is_rejected(message):
     with pytest.raises(ConfigError, match=message):
         CASES[message]()
+
+
+def test_a_dirichlet_alpha_implies_its_split():
+    assert Settings(dirichlet_alpha=0.3) == Settings(split="dirichlet", dirichlet_alpha=0.3)
