@@ -22,7 +22,6 @@ _DECIDING = (
     "aldsgd/",
     "baselines/",
     "experiments/running/configuration.py",
-    "experiments/running/model_builders.py",
     "experiments/running/samples.py",
 )
 #: The exceptions among them, which store, show, check or connect. The fused engine is checked against plain PyTorch.

@@ -9,9 +9,11 @@ import json
 import os
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -27,6 +29,7 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
 from aldsgd.support.paths import user_path
 from aldsgd.workers.flat_models import built, tested, unwrapped
+from aldsgd.workers.model_builders import bind_builder
 
 #: Format 1 lacks tables, names of classes and pixels.
 FORMAT = 2
@@ -257,14 +260,14 @@ def checked_pixels(images: Tensor, channels: int) -> Tensor:
     return images
 
 
-def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[[], nn.Module] | None = None) -> Saved:
+def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[..., nn.Module] | None = None) -> Saved:
     """Load a model that ``Result.save`` or ``--save-models`` wrote.
 
     Args:
         folder: The folder of saved models.
         which: "averaged", or the number of a worker.
-        build: A function that returns the module, and is called without arguments. It is needed unless
-            ``model.json`` names one that can be imported.
+        build: The function that built the module, unless that is built in. It gets ``num_classes`` if the weights
+            do not fit otherwise.
 
     Raises:
         ConfigError: The folder has no models, the worker does not exist, or the weights do not fit the module.
@@ -288,10 +291,9 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
     if build is None:
         from aldsgd.workers import models
 
-        model = models.build(name, outputs, shape, task, vocabulary)
-    else:
-        model = unwrapped(built(build))
-    model = fitted(model, load_state(user_path(folder) / file_of(which)), folder).eval()
+        build = partial(models.build, name, outputs, shape, task, vocabulary)
+    data = SimpleNamespace(outputs=outputs, shape=shape, task=task, vocabulary=vocabulary)
+    model = _rebuild(build, data, load_state(user_path(folder) / file_of(which)), folder).eval()
     in_units(model, about)
     if any(isinstance(part, _BatchNorm) and part.running_mean is None for part in model.modules()):
         warnings.warn(
@@ -300,6 +302,16 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
             stacklevel=2,
         )
     return Saved(model, about)
+
+
+def _rebuild(build: Callable[..., nn.Module], data: Any, state: Mapping[str, Tensor], source: str | Path) -> nn.Module:
+    """Return the model with these weights. The builder is called as ``train`` calls it, or else as a command does."""
+    try:
+        return fitted(unwrapped(built(build)), state, source)
+    except ConfigError:
+        with suppress(ConfigError):
+            return fitted(unwrapped(built(lambda: bind_builder(build, data, name="build")())), state, source)
+        raise
 
 
 def fitted(model: nn.Module, state: Mapping[str, Tensor], source) -> nn.Module:

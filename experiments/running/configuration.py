@@ -224,7 +224,7 @@ class RunConfig(TrainingOptions, Recordable):
         from aldsgd.tracking.users_modules import imported
         from aldsgd.workers import models
         from aldsgd.workers import saved_models as saving
-        from experiments.running.model_builders import bind_builder
+        from aldsgd.workers.model_builders import bind_builder
 
         if ":" in self.model:
             build = bind_builder(imported(self.model), data, name=self.model)

@@ -35,12 +35,12 @@ from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer
 from aldsgd.training.unused_settings import undone
 from aldsgd.workers.flat_models import checked_model
+from aldsgd.workers.model_builders import gets_data_by_position
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
 from experiments.running.extending import KEEP_AFTER_SECONDS, keep_state
 from experiments.running.forecast import Pace
-from experiments.running.model_builders import gets_data_by_position
 from experiments.running.model_export import save_models
 from experiments.running.options import Execution
 from experiments.running.progress import Progress

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.users_modules import imported, of_the_user
+from aldsgd.workers.model_builders import gets_data_by_position
 from experiments.running.configuration import RunConfig
 from experiments.running.first_exchange import costs_after, has_outer_step_from_one_model, overcharged
-from experiments.running.model_builders import gets_data_by_position
 from experiments.running.record import named_code
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ from unittest.mock import patch
 import pytest
 
 from aldsgd import ConfigError
+from aldsgd.workers.model_builders import bind_builder
 from experiments import run
 from experiments.running.configuration import RunConfig
-from experiments.running.model_builders import bind_builder
 from tests.helpers.calling import SHORT, call
 
 DATA = SimpleNamespace(outputs=7)

@@ -166,6 +166,21 @@ def test_weights_that_are_not_there_are_one_sentence(changes, message, tmp_path)
     assert "\n" not in str(caught.value)
 
 
+@pytest.mark.parametrize("classes", [10, 12])
+@pytest.mark.parametrize(
+    "build",
+    [
+        lambda num_classes=12: models.logistic(num_classes),
+        lambda **options: models.logistic(options.get("num_classes", 12)),
+    ],
+)
+def test_a_builder_gets_the_number_of_classes_only_if_training_gave_it(build, classes, tmp_path):
+    """A command passes the 10 classes of the data, and ``train`` passes nothing."""
+    trained = train(Single(2), lambda: build(num_classes=classes), DATA.subset(32, 10), epochs=1)
+    loaded = load_model(trained.save(tmp_path), build=build).model
+    torch.testing.assert_close(loaded.state_dict(), trained.averaged_model().state_dict())
+
+
 def test_models_that_do_not_fit_are_one_sentence(result, tmp_path):
     folder = result.save(tmp_path)
     wide = lambda: models.build("resnet_small", 10, (1, 8, 8))  # noqa: E731
