@@ -299,6 +299,15 @@ def test_gpu_recorded_steps_follow_the_local_rule(rule):
     assert_recorded(trained(make, "cuda", **options), plain(make, **options))
 
 
+@GPU
+def test_gpu_records_the_update_of_adam_in_float32():
+    """In float64 it is not recorded, since a capturable Adam computes its bias correction in float32."""
+    options = dict(optimizer="adamw", precision="float32", build=lambda: models.logistic(10))
+    trainer = trained(ALGORITHMS["dpsgd"], "cuda", **options)
+    assert_recorded(trainer, plain(ALGORITHMS["dpsgd"], **options), apart=1e-4)
+    assert any(replay.graph is not None for replay, _ in trainer.stepper.graphs.updates.values())
+
+
 def pytest_generate_tests(metafunc):
     if "variant" in metafunc.fixturenames:
         every = metafunc.config.getoption("--every-variant")
