@@ -51,12 +51,8 @@ def plot_comparison(
     target: float | None = None,
     *,
     most_looks: int = MOST_LOOKS,
-    subject: str = "",
 ) -> Figure:
-    """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``.
-
-    The caption begins with ``subject``, which is by default the setting of the runs.
-    """
+    """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``."""
     rows, runs = distinct(rows), runs_of(rows)
     quantity, is_crowded = Quantity.of(runs, metric), len(rows) > most_looks
     looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows}, most_looks)
@@ -66,8 +62,8 @@ def plot_comparison(
     fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.3, sharex="all", sharey="all")
     for axes, (title, column) in zip(panels, quantity.columns.items(), strict=True):
         for place, row in enumerate(rows):
-            x, by_seed = _aligned_curves(row, column, axis)
-            _record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
+            x, by_seed = aligned_curves(row, column, axis)
+            record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
             mean, half = ends([mean_interval(values) for values in by_seed.T], quantity.unit.scale)
             if is_crowded:
                 axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6, zorder=2 + (row.label in legend))
@@ -95,9 +91,10 @@ def plot_comparison(
     notes = [
         tested_on(runs) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",
         diverged(last_values),
+        "points are shifted sideways so that they do not overlap" * (shifted > 1 and not is_crowded),
         "the dotted line is the target" * (target is not None),
     ]
-    style.heading(fig, f"{style.verbatim(subject or setting(rows))}: {drawn}")
+    style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
     style.legend(fig, list(legend), note="; ".join(filter(None, notes)), shown=legend.__getitem__)
     source_data.letter_panels(fig)
     return fig
@@ -115,7 +112,7 @@ def curve_looks(
     return dict.fromkeys(labels, grey) | looks, looks | others
 
 
-def _aligned_curves(row: Row, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
+def aligned_curves(row: Row, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
     """Return the points at which some seed was evaluated, as far as all seeds go, and each seed's values there."""
     curves = [curve(run, column, axis) for run in row.runs.values()]
     x = np.unique(np.concatenate([costs for costs, _ in curves]))
@@ -124,7 +121,7 @@ def _aligned_curves(row: Row, column: str, axis: str) -> tuple[np.ndarray, np.nd
     return x, np.array([np.interp(x, costs, values, left=np.nan) for costs, values in curves])
 
 
-def _record_source(
+def record_source(
     axes: Axes, row: Row, quantity: Quantity, title: str, position: dict[str, np.ndarray], by_seed: np.ndarray
 ) -> None:
     ((along, x),) = position.items()

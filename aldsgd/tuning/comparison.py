@@ -16,7 +16,7 @@ from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import python, scalar
-from aldsgd.support.errors import ConfigError, amount, brief
+from aldsgd.support.errors import ConfigError, brief
 from aldsgd.support.paths import user_path
 from aldsgd.support.shared_names import own_packages
 from aldsgd.tuning.planning import FINAL_SEEDS, TUNABLE, TUNING_SEEDS, option_names, parse_method, plan_search
@@ -69,7 +69,7 @@ class Comparison:
             return _as_frame(trials_table(self.scores))
 
     def plot(self, width: float = PAGE_WIDTH) -> "Figure":
-        """Draw each method's test metric against the epochs, with its 95 % interval. ``width`` is in inches."""
+        """Draw the training curves, and the final gains over the first method. ``width`` is in inches."""
         with own_packages():
             from figures import style
 
@@ -83,7 +83,8 @@ class Comparison:
             from experiments.report.latex_tables import to_latex, width_beside
             from experiments.report.tuned import tuned_table
 
-            return to_latex(tuned_table(self.scores, self.runs), label, width_beside(_checked_width(width)))
+            table = tuned_table(self.scores, self.runs, for_print=True)
+            return to_latex(table, label, width_beside(_checked_width(width)))
 
     def save(self, name: str | Path, width: float = PAGE_WIDTH) -> list[Path]:
         """Write the files that the command writes, such as NAME.tex, NAME.csv and NAME.pdf, and return their paths."""
@@ -117,14 +118,12 @@ class Comparison:
         return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(repr(self)))
 
     def _draw(self) -> "Figure":
-        from experiments.report.cells import Unit
         from experiments.report.tuned import as_results, describe_budget, describe_setting
         from figures import style
-        from figures.compare import plot_comparison
+        from figures.report.tuned import plot_tuned
 
         search, results = self.scores.search, as_results(self.runs)
-        subject = f"{Unit.of(results).label} during training, with {amount(len(search.seeds), 'seed')}"
-        figure = plot_comparison(results.rows, subject=subject)
+        figure = plot_tuned(results)
         style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, results)}"))
         return figure
 

@@ -1,5 +1,6 @@
 """Carry out ``experiments.run --methods``: search, choose, retrain, and show one table and one figure."""
 
+import shlex
 from argparse import Namespace
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -20,7 +21,7 @@ from experiments.cli.tuning_options import read_methods, read_search
 from experiments.report.captions import describe_runs, listed
 from experiments.report.layouts import print_table
 from experiments.report.paper.effect import effect_table
-from experiments.report.tuned import describe_point, trials_table, tuned_table
+from experiments.report.tuned import describe_point, describe_spaces, trials_table, tuned_table
 from experiments.running.command import Session
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.forecast import announce
@@ -31,6 +32,7 @@ from experiments.running.wrapping import wrapped
 from experiments.shared.trials import Trial
 from experiments.study.earlier_version import against_earlier_version
 from experiments.study.measures import VALUES
+from experiments.study.overrides import as_flags
 from experiments.study.results import Results, Row
 from figures import sheets, style
 from figures.options import OWN_FIGURES
@@ -59,6 +61,7 @@ def compare_methods(session: Session, options: Namespace) -> None:
         comparison = Comparison(scores, search.by_method(_train(session, "final runs", final, how)))
         print()
         print_table(tuned_table(scores, comparison.runs))
+        _print_chosen(scores)
         _print_edges(scores)
         _print_effect_of_edit(comparison, final, how)
 
@@ -106,11 +109,19 @@ def _print_plan(search: Search, configs: Mapping[str, RunConfig], trials: list[P
         f"{amount(len(search.tuning_seeds), 'seed')}, evaluated on {search.validation:,} held-out training samples. "
         f"Then {amount(len(final), 'final run')} use all training samples and the test set."
     )
-    if search.names == ["lr"] and any(part.ranges for config in configs.values() for part, _ in config.parts):
-        plan += " Only the learning rate is searched; --trials N also searches the methods' own options."
-    print(wrapped(plan), flush=True)
+    print(wrapped(plan), "These values are tried:", *map(wrapped, describe_spaces(search)), sep="\n")
+    if search.names != ["lr"]:
+        print("To fix an option, give it one value, as in --w-n 0.3, or as w-n=0.3 after one method.")
+    elif any(part.ranges for config in configs.values() for part, _ in config.parts):
+        print("Only the learning rate is searched; --trials N also searches the methods' own options.")
     if lacking_runs(trials, [str(how.results)]):
         announce("search and final runs", [*trials, *final], how)
+
+
+def _print_chosen(scores: Scores) -> None:
+    print("\nThe chosen values as options, for experiments.run or experiments.check_assumptions:")
+    for each in scores.search.contenders:
+        print(f"  {shlex.join(as_flags({'method': each.method, **each.fixed, **scores.chosen[each.label]}))}")
 
 
 def _print_edges(scores: Scores) -> None:

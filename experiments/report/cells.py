@@ -61,7 +61,6 @@ class Table(NamedTuple):
         is_markdown: Whether links, code and bold type are markup. Otherwise all is plain text, as a user's names are.
         to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
         secondary: The columns that are left out, like those of single workers, in one column of a two-column page.
-        breaks: The columns that begin a new panel in LaTeX, unless they fit beside those before them.
         notes: Details that stand below the table, so that its caption can be short.
     """
 
@@ -74,7 +73,6 @@ class Table(NamedTuple):
     is_markdown: bool = False
     to_plot: Sequence[str] = ()
     secondary: Sequence[str] = ()
-    breaks: Sequence[str] = ()
     notes: str = ""
 
     @classmethod

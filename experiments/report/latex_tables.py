@@ -165,16 +165,9 @@ class Panel:
     widths: dict[int, int]
     page_width: int
     escape: Callable[[str], str]
-    #: Whether it is one of several that a table asked for. These fill the width, and leave out their blank rows.
-    is_part: bool = False
-
-    def _shows(self, row: Sequence[str]) -> bool:
-        return not self.is_part or is_heading(row) or any(row[position] for position in self.widths if position)
 
     def height(self, row: Sequence[str]) -> float:
         """Estimate the height of a row."""
-        if not self._shows(row):
-            return 0.0
         if is_heading(row):
             return LINE_HEIGHT * len(wrap_lines(row[0], self.page_width - INDENT)) + 5
         cells = ((row[position], width) for position, width in self.widths.items())
@@ -186,24 +179,21 @@ class Panel:
     def tabular(self, rows: Sequence[Sequence[str]]) -> list[str]:
         gap = min(USUAL_GAP, (self.page_width - sum(self.widths.values())) // max(1, len(self.widths) - 1))
         sides = "".join(self.sides[position] for position in self.widths)
-        name, width, fill = "tabular", "", ""
-        if self.is_part:
-            name, width, fill = "tabular*", f"{{{self.page_width}pt}}", r"\extracolsep{\fill}"
         lines = [
             rf"\setlength{{\tabcolsep}}{{{max(gap, NARROWEST_GAP) / 2:g}pt}}",
-            rf"\begin{{{name}}}{width}{{@{{{fill}}}{sides}@{{}}}}",
+            rf"\begin{{tabular}}{{@{{}}{sides}@{{}}}}",
             r"\toprule",
             " & ".join(map(self._head, self.widths)) + r" \\",
             r"\midrule",
         ]
-        for number, row in enumerate(filter(self._shows, rows)):
+        for number, row in enumerate(rows):
             if is_heading(row):
                 text = rf"\textbf{{{self._cell(row[0][2:-2], int(self.page_width / BOLD))}}}"
                 lines += [r"\addlinespace"] * bool(number)
                 lines.append(rf"\multicolumn{{{len(self.widths)}}}{{@{{}}l@{{}}}}{{{text}}} \\")
             else:
                 lines.append(" & ".join(self._cell(row[at], width) for at, width in self.widths.items()) + r" \\")
-        return [*lines, r"\bottomrule", rf"\end{{{name}}}\par"]
+        return [*lines, r"\bottomrule", r"\end{tabular}\par"]
 
     def _head(self, position: int) -> str:
         """Return a title, in as many lines as its column needs."""
@@ -222,39 +212,13 @@ class Panel:
         return rf"\parbox[t]{{{width}pt}}{{\raggedright\hangindent={INDENT}pt {self.escape(text)}\strut}}"
 
 
-def group_columns(
-    keys: Sequence[Extent], others: Sequence[Extent], breaks: Sequence[int], width: int
-) -> list[list[Extent]]:
-    """Divide the columns at the positions ``breaks``, but keep parts together that fit without being narrowed."""
-    groups: list[list[Extent]] = []
-    for _, part in groupby(others, lambda column: sum(column.position >= position for position in breaks)):
-        columns = [*part]
-        if groups and sum(each.natural + USUAL_GAP for each in (*keys, *groups[-1], *columns)) - USUAL_GAP <= width:
-            groups[-1] += columns
-        else:
-            groups.append(columns)
-    return groups
-
-
 def make_panels(
-    titles: Sequence[str],
-    rows: Sequence[Sequence[str]],
-    width: int,
-    escape: Callable[[str], str],
-    wrap_above: int,
-    breaks: Sequence[int] = (),
+    titles: Sequence[str], rows: Sequence[Sequence[str]], width: int, escape: Callable[[str], str], wrap_above: int
 ) -> list[Panel]:
     columns = [[row[position] for row in rows if not is_heading(row)] for position in range(len(titles))]
     extents = [measure(position, titles[position], cells, wrap_above) for position, cells in enumerate(columns)]
     sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
     keys = count_keys(rows)
-    if breaks:
-        groups = group_columns(extents[:keys], extents[keys:], breaks, width)
-        return [
-            Panel(titles, sides, widths, width, escape, is_part=len(groups) > 1)
-            for group in groups
-            for widths in split_columns(extents[:keys], group, width, USUAL_GAP)
-        ]
     return [
         Panel(titles, sides, widths, width, escape)
         for widths in split_columns(extents[:keys], extents[keys:], width, NARROWEST_GAP)
@@ -323,9 +287,8 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     titles, *rows = table.text
     escape = latex if table.is_markdown else _escape_latex
     width = int(page_width * POINTS_PER_INCH)
-    breaks = [position for position, title in enumerate(table.rows) if title in table.breaks]
-    panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE, breaks)
-    if len(panels) > 1 and not breaks:
+    panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)
+    if len(panels) > 1:
         stacked_rows = [*map(stack_intervals, rows)]
         if len(stacked := make_panels(titles, stacked_rows, width, escape, WRAP_ABOVE_IF_STACKED)) < len(panels):
             panels, rows = stacked, stacked_rows

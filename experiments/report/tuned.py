@@ -53,7 +53,7 @@ def _describe_options(contender: Contender) -> Iterator[str]:
     yield from (f"{symbol(name)}={_format(value)}" for name, value in fixed.items() if name != "core")
 
 
-def _describe_spaces(search: Search) -> Iterator[str]:
+def describe_spaces(search: Search) -> Iterator[str]:
     """Yield a sentence for each group of methods that have the same ranges or fixed values of some options."""
     owners: dict[str, list[str]] = {}
     for contender in search.contenders:
@@ -76,7 +76,7 @@ def describe_budget(search: Search) -> str:
 
 
 def describe_setting(search: Search, results: Results) -> str:
-    """Return the sentences on the setting and the search, which the table and the figure share."""
+    """Return the sentences on the setting, which the table and the figure share."""
     records = [row.record for row in results.rows]
     own = {name for contender in search.contenders for name in (*contender.space, *contender.fixed)}
     changed = {
@@ -93,9 +93,6 @@ def describe_setting(search: Search, results: Results) -> str:
         f"{wording.SETTING} {describe_runs([*map(from_record, records)])}, "
         f"{amount(records[0]['workers'], 'worker')}{graphs}, {describe_split(records)}.",
         describe(changed),
-        f"Trials are ranked by the mean worker on {search.validation:,} held-out training samples, with "
-        f"{amount(len(search.tuning_seeds), 'other seed')}.",
-        *_describe_spaces(search),
     ]
     return " ".join(filter(None, sentences))
 
@@ -127,35 +124,33 @@ def trials_table(scores: Scores) -> Table:
     return wording.make_table(caption, lines, title="Trials", shown={name: symbol(name) for name in search.names})
 
 
-def _choice_cells(scores: Scores, contender: Contender, *, as_numbers: bool) -> Mapping[str, Cell | str]:
-    point, at_edge = scores.chosen[contender.label], scores.at_edge(contender)
-    if as_numbers:
-        return {"trials": Cell(len(contender.points)), **_option_cells(scores.search, point)}
-    return {"chosen": describe_point(point, at_edge)}
-
-
-def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False) -> Table:
+def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False, for_print: bool = False) -> Table:
     """Return each method's final result, its gain over the first method, and each variant's gain over AL-DSGD.
 
-    With ``as_numbers``, each searched option has a column, as programs need it. Readers get one column for all.
+    With ``as_numbers``, each searched option has a column, as programs need it. Readers get one column for all, or
+    ``for_print`` a note, since that column is too wide for a paper.
     """
     search, results = scores.search, as_results(runs)
     unit, rows, baseline = Unit.of(results), {row.label: row for row in results.rows}, results.rows[0]
     estimate, difference = (wording.estimate, wording.difference) if unit.scale == 100 else (unit.show, unit.gain)
     bytes_title, bytes_size = byte_unit(results)
-    is_wide = len(search.names) > 1  # the chosen values then need a panel of their own
+    chosen = {each.label: describe_point(scores.chosen[each.label], scores.at_edge(each)) for each in search.contenders}
 
     def gains(row: Row, other: Row) -> dict[str, Cell]:
         return {} if row is other else {f"gain, {worker}": difference(row.minus(other, worker)) for worker in _WORKERS}
+
+    def choice(contender: Contender) -> Mapping[str, Cell | str]:
+        if as_numbers:
+            return {"trials": Cell(len(contender.points)), **_option_cells(search, scores.chosen[contender.label])}
+        return {} if for_print else {"chosen": chosen[contender.label]}
 
     lines: list[wording.Line] = [
         {
             "method": row.label,
             **{worker: estimate(row.interval(worker)) for worker in _WORKERS},
             bytes_title: wording.estimate(row.interval(bytes_sent), scale=1 / bytes_size),
-            **({} if is_wide else _choice_cells(scores, contender, as_numbers=as_numbers)),
             **gains(row, baseline),
-            **(_choice_cells(scores, contender, as_numbers=as_numbers) if is_wide else {}),
+            **choice(contender),
         }
         for contender, row in zip(search.contenders, results.rows, strict=True)
     ]
@@ -173,7 +168,10 @@ def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False) ->
         f"Gains are paired by seed, and {bytes_title} counts all messages of a run.",
         _divergence_note(results),
         describe_setting(search, results),
+        f"Trials are ranked by the mean worker on {search.validation:,} held-out training samples, with "
+        f"{amount(len(search.tuning_seeds), 'other seed')}.",
+        *describe_spaces(search),
+        *(f"Chosen for {label}: {point}." for label, point in chosen.items() if for_print),
         f"{_EDGE_MARK} marks a value at the edge of the search." * any(map(scores.at_edge, search.contenders)),
     ]
-    table = wording.make_table(caption, lines, title="Tuned methods")
-    return table._replace(breaks=["gain, mean", *["chosen"] * is_wide], notes=" ".join(filter(None, notes)))
+    return wording.make_table(caption, lines, title="Tuned methods")._replace(notes=" ".join(filter(None, notes)))

@@ -1,1 +1,1 @@
-"""The figures of docs/report.md that combine the runs of several experiments."""
+"""The figures that combine several experiments: those of docs/report.md, and that of a tuned comparison."""

@@ -72,6 +72,12 @@ def test_a_larger_space_gets_exactly_the_budget_and_a_larger_budget_keeps_its_tr
         assert all(point[name] in axis and type(point["c"]) is int for point in points for name, axis in space.items())
 
 
+@pytest.mark.parametrize("given", [{}, {"lr": 0.1}, {"lr": Range(0.2, 0.8, log=True)}])
+def test_no_trial_repeats_the_defaults_although_they_are_the_middle_of_their_ranges(given):
+    points = planned("dpsgd", ("aldsgd", given), trials=8).contenders[1].points
+    assert len({(*point.values(),) for point in points}) == 8
+
+
 def test_a_logarithmic_range_is_covered_evenly():
     points = draw_points({"a": Range(1, 2**16, log=True)}, 16, defaults={"a": 1})
     assert np.log2(sorted(point["a"] for point in points)) == pytest.approx(range(16), abs=0.01)
@@ -157,16 +163,17 @@ def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(t
     for text in (repr(comparison), comparison._repr_html_(), comparison.to_latex()):
         assert "best of 4 trials" in text and "Cooled: temperature from 0.01 to 1 (log scale)." in text
         assert f"temperature={comparison.chosen['Cooled']['temperature']}" in text
-    assert comparison.plot()._repr_png_().startswith(b"\x89PNG")
+    assert (figure := comparison.plot())._repr_png_().startswith(b"\x89PNG")
+    assert [[*bars.lines[0].get_ydata()] for bars in figure.axes[2].containers] == [[12.5, 12.5], [25, 25]]
     assert repr(pickle.loads(pickle.dumps(comparison))) == repr(comparison)
 
 
 @pytest.mark.long
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
-@pytest.mark.parametrize(("trials", "panels"), [(None, 2), (16, 3)])
-def test_the_table_fits_one_column_without_narrow_gaps(trials, panels, tmp_path):
+@pytest.mark.parametrize("trials", [None, 16])
+def test_the_table_is_one_block_in_one_column(trials, tmp_path):
     table = made_up_comparison(tmp_path, trials).to_latex(3.15)
-    assert re.findall(r"tabcolsep\}\{(.*)pt", table) == ["4"] * panels
+    assert table.count("toprule") == 1 and "Chosen for Cooled: lr=" in table
     assert len(re.search(r"\\caption\{(.*)\}", table)[1]) < 160
     preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}\begin{document}"
     (tmp_path / "paper.tex").write_text(preamble + table + r"\end{document}")
@@ -305,3 +312,9 @@ def test_each_method_of_the_command_has_its_own_values(tmp_path):
         ("matcha", 0.5, 0.2, 0.1, 0.05, 0.5, True),
         ("matcha", 1.0, 0.2, 0.1, 0.05, 0.5, True),
     }
+    assert ended.out.index("lambda_tau from 0 to 0.1") < ended.out.index("To fix an option") < ended.out.index("[1/")
+    chosen, stored = re.findall("(?m)^  (--method .*)", ended.out), RunStore(tmp_path).stored_keys()
+    assert len(chosen) == 2
+    for options in chosen:
+        assert call(run, *f"{options} {small}".split(), tmp_path).code == 0
+    assert RunStore(tmp_path).stored_keys() == stored, "the printed options name the final runs"
