@@ -132,7 +132,7 @@ def take_split(network: dict[str, Any], *, has_report: bool) -> dict[str, Any]:
     """Return the options that divide the data. If only a report's training needs them, remove them from ``network``."""
     if "dirichlet_alpha" in network:
         network.setdefault("split", "dirichlet")
-    split = {name: network[name] for name in ("split", "dirichlet_alpha") if name in network}
+    split: dict[str, Any] = {name: network[name] for name in ("split", "dirichlet_alpha") if name in network}
     if split and network == split:
         if not has_report:
             raise ConfigError("the split of the data changes no verdict: add --report, or --model to estimate zeta")
