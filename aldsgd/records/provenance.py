@@ -67,25 +67,21 @@ def _state_of_loaded_code() -> tuple[str | None, bool | None]:
     return state
 
 
+def git(folder: Path, *arguments: str) -> bytes | None:
+    """Return the output of a git command, or None if it fails."""
+    # Without optional locks, asking for the state never disturbs a commit that is being made.
+    command = ["git", "--no-optional-locks", "-C", str(folder), *arguments]
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        return subprocess.run(command, check=True, capture_output=True, timeout=30).stdout
+    return None
+
+
 def _git_state(root: Path) -> tuple[str | None, bool | None]:
     """(commit, clean) of the checkout whose top folder is ``root``; (None, None) if there is none."""
-
-    def git(*arguments: str) -> str:
-        # Without optional locks, asking for the state never disturbs a commit that is being made.
-        output = subprocess.run(
-            ["git", "--no-optional-locks", "-C", str(root), *arguments],
-            check=True,
-            capture_output=True,
-            timeout=30,
-        ).stdout
-        return os.fsdecode(output).strip()  # git prints paths, which need not be text in the locale's encoding
-
-    try:
-        # A copy installed inside some other project's checkout must not report that project's commit.
-        top, _, commit = git("rev-parse", "--show-toplevel", "HEAD").rpartition("\n")
-        if Path(top).resolve() != root:
-            return None, None
-        changed = git("status", "--porcelain", "--", ".", ":(exclude)results", ":(exclude)figures")
-        return commit, not changed
-    except (OSError, subprocess.SubprocessError):
+    # git prints paths, which need not be text in the locale's encoding.
+    top, _, commit = os.fsdecode(git(root, "rev-parse", "--show-toplevel", "HEAD") or b"").strip().rpartition("\n")
+    # A copy installed inside some other project's checkout must not report that project's commit.
+    if not top or Path(top).resolve() != root:
         return None, None
+    changed = git(root, "status", "--porcelain", "--", ".", ":(exclude)results", ":(exclude)figures")
+    return (None, None) if changed is None else (commit, not changed)

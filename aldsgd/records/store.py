@@ -75,6 +75,10 @@ class RunStore:
         """File name without suffix: data set, method and key."""
         return stem(config)
 
+    def checkpoint_folder(self, config: Mapping) -> Path:
+        """Return the folder in which a run keeps its checkpoints until it has finished."""
+        return self.root / "checkpoints" / stem(config)
+
     def check_writable(self) -> None:
         """Raise ConfigError unless files can be made in the folder of runs (which is created)."""
         check_folder(self.folder, self.root)

@@ -124,7 +124,7 @@ def watch_edits() -> None:
     if files := edited_paths():
         from aldsgd.tracking import opened_files
 
-        opened_files.watch_files(edited=files)
+        opened_files.watch(edited=files)
 
 
 def is_certified(name: str, content: bytes) -> bool:

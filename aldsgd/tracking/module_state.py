@@ -106,9 +106,7 @@ class Snapshot:
         self.whole = modules.keys()
         self.undo: list[Callable[[], object]] = []
         waiting: list[Any] = [*used.code]
-        for module in modules.values():
-            waiting += self._keep_variables(module)
-        for module, names in used.names.items():
+        for module, names in (used.names | dict.fromkeys(modules.values())).items():
             waiting += self._keep_variables(module, names)
         seen: dict[int, Any] = {}
         while waiting:

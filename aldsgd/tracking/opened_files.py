@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.util import source_from_cache
+from pathlib import Path
 from traceback import walk_stack
 from typing import Any, NamedTuple
 
@@ -38,14 +39,13 @@ class Read(NamedTuple):
     command: int = 0
 
 
-#: The modules that a command line has named. Their reads count even if they lie inside this project or are installed.
-_named_modules: set[str] = set()
+#: The modules that a command line has named, and the files that an edit brings in. Their reads count even if they lie
+#: inside this project or are installed.
+_watched: set[str] = set()
+_edited_files: set[str] = set()
 #: Source file -> what was read while its code was running, by path.
 _reads: dict[str, dict[str, Read]] = {}
 _written: set[str] = set()
-#: The edited files of this project, and the modules that they bring in.
-_edited_files: set[str] = set()
-_helper_files: set[str] = set()
 _recordings: list[set[str]] = []
 
 
@@ -55,16 +55,10 @@ def _install_hook() -> None:
     sys.addaudithook(_on_event)
 
 
-def watch(module: str) -> None:
-    """Start noting reads. Call this before a user's module is imported, which may read files itself."""
+def watch(*modules: str | Path, edited: Iterable[str | Path] = ()) -> None:
+    """Start noting the reads of modules, given by name or by file. This must precede their import, which may read."""
     _install_hook()
-    _named_modules.add(module)
-
-
-def watch_files(helpers: Iterable[object] = (), *, edited: Iterable[object]) -> None:
-    """Start noting the reads of edited files of this project, and of the modules that they bring in."""
-    _install_hook()
-    _helper_files.update(map(str, helpers))
+    _watched.update(map(str, modules))
     _edited_files.update(map(str, edited))
 
 
@@ -95,9 +89,9 @@ def stamp(path: str) -> tuple[int, int] | None:
     return None
 
 
-def reads_of(source_file: str) -> list[Read]:
-    """Return what the code of a source file has opened or tried to open."""
-    return list(_reads.get(source_file, {}).values())
+def reads_of(source_files: Iterable[Path]) -> list[Read]:
+    """Return what the code of some source files has opened or tried to open."""
+    return [read for file in source_files for read in _reads.get(str(file), {}).values()]
 
 
 def is_output(path: str) -> bool:
@@ -133,8 +127,8 @@ def _readers(*, is_module: bool) -> dict[str, bool]:
             readers = [] if module == _DATA_LOADER and not is_module else readers
             break
         # An edited file also calls the unedited code, which reads checkpoints and the like.
-        is_edit = file in _helper_files or file in _edited_files and not is_ours
-        if is_edit or module in _named_modules or source.is_users_file(file):
+        is_edit = file in _edited_files and not is_ours
+        if is_edit or module in _watched or file in _watched or source.is_users_file(file):
             readers.append(os.path.abspath(file))
             at_import |= frame.f_code.co_name == "<module>" and module != "__main__"
         elif frame.f_code.co_name == "<module>" and not readers:  # a library is loading its own settings

@@ -5,6 +5,7 @@ import hashlib
 import warnings
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import filterfalse
 
 #: Fields of the syntax tree that no computation depends on: type annotations, and the prefix of u"text".
 _IGNORED_FIELDS = frozenset({"annotation", "returns", "type_comment", "type_ignores", "kind"})
@@ -46,7 +47,7 @@ def _words(node: object) -> Iterator[str]:
     """Write out a tree. Unlike ``ast.dump``, this leaves out empty fields, since each Python adds new ones."""
     if isinstance(node, list):
         yield "["
-        for child in _without_docstrings(node):
+        for child in filterfalse(_does_nothing, node):
             yield from _words(child)
         yield "]"
     elif isinstance(node, ast.AST):
@@ -65,13 +66,8 @@ def _is_text(node: object) -> bool:
     return isinstance(node, ast.JoinedStr) or isinstance(node, ast.Constant) and isinstance(node.value, str)
 
 
-def _without_docstrings(nodes: list) -> list:
-    """Leave out the statements that do nothing."""
-    return [
-        node
-        for node in nodes
-        if not (isinstance(node, ast.Pass) or isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant))
-    ]
+def _does_nothing(node: object) -> bool:
+    return isinstance(node, ast.Pass) or isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
 
 
 def _simplify(node: ast.AST) -> None:

@@ -105,10 +105,9 @@ def used_by(*objects: object) -> Used:
         elif isinstance(value, property):
             waiting.append(value.fget)
         elif isinstance(value, partial):
-            waiting += [
-                value.func,
-                *(note_bound(value) if is_users_module(getattr(value.func, "__module__", "")) else ()),
-            ]
+            waiting.append(value.func)
+            if is_users_module(getattr(value.func, "__module__", "")):
+                waiting += note_bound(value)
         elif isinstance(value, dict | list | tuple):
             entries = (value.items() if isinstance(value, dict) else enumerate(value)) if len(value) < 100 else ()
             inside: list[Any] = [pair for pair in entries if hasattr(pair[1], "__dict__") or type(pair[1]) is dict]

@@ -102,7 +102,7 @@ def start_from_kept_states(store: RunStore, configs: Sequence[RunConfig], more: 
             )
         print(f"{lack}, so these are trained from the start")
     for config, folder in sources:
-        target = writable_folder(store.root / "checkpoints" / store.stem(config.record()))
+        target = writable_folder(store.checkpoint_folder(config.record()))
         record = config.record()
         # The log's lock keeps out another command that extends the same run, and which then does the copying.
         with suppress(AlreadyComplete, Busy), store.writer(record, {}):

@@ -26,7 +26,7 @@ class Layout(NamedTuple):
 def checkpointed_epochs(store: RunStore, config: RunConfig) -> int | None:
     """Return the epochs that a run's newest checkpoint has completed, judging by its name; None if there is none."""
     with suppress(OSError):
-        names = os.listdir(store.root / "checkpoints" / store.stem(config.record()))
+        names = os.listdir(store.checkpoint_folder(config.record()))
         epochs = [int(match[1]) for name in names if (match := re.match(r"epoch-([0-9]{1,9})", name))]
         return max((done for done in epochs if done < config.epochs), default=None)
     return None
@@ -38,7 +38,7 @@ def checkpointed_setup(store: RunStore, config: RunConfig) -> tuple[str | None, 
     A GPU notes neither. Versions up to 0.7 did not note the layout, and those up to 0.6 not the engine either. Their
     runs get "auto", the library's default, as they did then.
     """
-    folder = store.root / "checkpoints" / store.stem(config.record())
+    folder = store.checkpoint_folder(config.record())
     with suppress(OSError):
         for path in sorted(folder.glob("epoch-*/state.json"), reverse=True):
             with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):

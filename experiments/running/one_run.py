@@ -237,4 +237,4 @@ def describe_custom_files(config: RunConfig, inputs: dict) -> dict:
 
 def checkpoints_of(store: RunStore, config: RunConfig) -> Checkpoints:
     """Return the checkpoints of an unfinished run."""
-    return Checkpoints(writable_folder(store.root / "checkpoints" / store.stem(config.record())))
+    return Checkpoints(writable_folder(store.checkpoint_folder(config.record())))

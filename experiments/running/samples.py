@@ -132,7 +132,7 @@ def started_in_file_order(
     ]
     for config in configs:
         run = store.load(record := config.record())
-        checkpoints = store.root / "checkpoints" / store.stem(record)
+        checkpoints = store.checkpoint_folder(record)
         hashes.append((config, data_hash(run) if run else checkpoint_data_hash(checkpoints)))
     if not any(stored and in_other_order(config, execution, stored) for config, stored in hashes):
         return False

@@ -179,7 +179,7 @@ def trained(
     With ``after_checkpoint``, the seconds count from the first checkpoint that a start writes.
     """
     config = configured(words)
-    checkpoints = results / "checkpoints" / RunStore(results).stem(config.record())
+    checkpoints = RunStore(results).checkpoint_folder(config.record())
     for delay, sign in [*kills, (None, None)]:
         start = Start([*words, "--results", str(results)], processes)
         counts["starts"] += 1

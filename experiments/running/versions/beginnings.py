@@ -146,12 +146,12 @@ def of_training(config: RunConfig, _execution: Execution) -> list[Any]:
     return _repeatable(train)
 
 
-def fits_earlier_record(run: Run, part: str, execution: Execution) -> bool:
-    """Check the little that a record of version 0.9 or earlier says about the beginning of its "model" or "method"."""
+def fits_earlier_record(run: Run, kind: str, execution: Execution) -> bool:
+    """Check the little that a record of version 0.9 or earlier says about the beginning of this kind of code."""
     extra = run.meta.get("extra", {})
     with suppress(Exception):  # it names a file that is elsewhere, or says nothing; or the run reports a failure
         config = from_record(run.config)
-        if part == "model":
+        if kind == "model":
             build = config.build(_samples(config, execution))
             with _rehearsal():
                 return bool(extra["parameters"] == sum(map(torch.numel, trainable(initial_model(build, 0, 0)))))

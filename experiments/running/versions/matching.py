@@ -143,14 +143,18 @@ class Version:
             with opened_files.recording() as paths:
                 beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
             if None not in beginning:
-                self._first_files = self.code.early_files(paths)
+                self._first_files = {
+                    name: each for name, each in self.code.early_files(paths).items() if each != OUTPUT
+                }
                 files = sorted(filter(None, [*self._first_files.values(), self.source[VALUES]]))
                 self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
         return self._first_hash or self.code.modules_hash
 
     def candidates(self, stored: Mapping[str, Sequence[Stored]], execution: Execution | None) -> list[str]:
         """Return the hashes of the stored runs that the code may have made as it is now."""
-        known_names = {without_folder(name): name for name in self._file_names(stored)}
+        names = {name for runs in stored.values() for each in runs for name in each.inputs} | self.code.files().keys()
+        # A record from an archive names no folders.
+        known_names = {without_folder(name): name for name in names if without_folder(name) != name}
 
         def fits(key_hash: str, each: Stored) -> bool:
             inputs = {VALUES: ""} | {known_names.get(name, name): value for name, value in each.inputs.items()}
@@ -166,27 +170,17 @@ class Version:
             if all(fits(key_hash, each) for each in runs) and self._fits_earlier_records(runs, execution)
         ]
 
-    def _file_names(self, stored: Mapping[str, Sequence[Stored]]) -> set[str]:
-        """Return the files that may be meant by a record from an archive, which names no folders."""
-        names = {name for runs in stored.values() for each in runs for name in each.inputs} | self.code.files().keys()
-        return {name for name in names if without_folder(name) != name}
-
     def _fits_earlier_records(self, runs: Sequence[Stored], execution: Execution | None) -> bool:
-        earlier = (each.run for each in runs if each.run and not any(name in self.probes for name in each.inputs))
-        run = next((run for run in earlier if self._may_run(run)), None)
-        if execution is None or run is None or self.kind == "data":  # the runner compares the hash of the samples
+        earlier = [each.run for each in runs if each.run and not any(name in self.probes for name in each.inputs)]
+        if self.kind == "edits":  # a record may come from anybody, so the module that it names must not be imported
+            earlier = [run for run in earlier if "method" not in named_code(run.config)]
+        if execution is None or not earlier or self.kind == "data":  # the runner compares the hash of the samples
             return True
-        if run.key not in self.produced:
+        if (run := earlier[0]).key not in self.produced:
             from experiments.running.versions.beginnings import fits_earlier_record
 
-            self.produced[run.key] = [
-                fits_earlier_record(run, "model" if self.kind == "model" else "method", execution)
-            ]
+            self.produced[run.key] = [fits_earlier_record(run, self.kind, execution)]
         return self.produced[run.key] == [True]
-
-    def _may_run(self, run: Run) -> bool:
-        """Return whether checking a record imports only what the command has named, since it may come from anybody."""
-        return self.kind != "edits" or "method" not in named_code(run.config)
 
     def match(self, stored: Mapping[str, Sequence[Stored]], execution: Execution | None, preferred: str = "") -> None:
         """Choose ``key_hash``, given the stored runs with each hash."""
@@ -209,7 +203,7 @@ class Version:
         of_others = {path for kind in kinds_of(config) for path in version_of(kind, config).early_paths}
         files = self.code.files(without=of_others - self.early_paths)
         self.expected |= files
-        files |= dict.fromkeys(self.code.early_outputs(self.early_paths), OUTPUT)
+        files |= {name: each for name, each in self.code.early_files(self.early_paths).items() if each == OUTPUT}
         return {name: each for name, each in (self.source | files | beginning).items() if each}
 
 
@@ -219,8 +213,8 @@ def _rounded(value: Any, digits: int = 3) -> Any:
     return round(value, digits) + 0.0 if isinstance(value, float) else value
 
 
-#: The code's name and its use -> the version, and the command in which it was made.
-_VERSIONS: dict[tuple, tuple[int, Version]] = {}
+#: The code, its use and the number of the command -> the version.
+_VERSIONS: dict[tuple[Code, tuple, int], Version] = {}
 
 
 def version_of(kind: str, config: RunConfig) -> Version:
@@ -229,14 +223,11 @@ def version_of(kind: str, config: RunConfig) -> Version:
     Raises:
         ConfigError: The code cannot be loaded.
     """
-    name: Any = tuple(config.edited_files) if kind == "edits" else named_code(vars(config))[kind]
-    code = code_of_edits(name) if kind == "edits" else code_of(name)
-    subject = name, use_of(kind, vars(config))
-    command, version = _VERSIONS.get(subject, (None, None))
-    if version is None or version.code is not code or command != opened_files.command_number():
-        version = Version(subject[1], code, _fixed_probes(kind, config))
-        _VERSIONS[subject] = opened_files.command_number(), version
-    return version
+    code = code_of_edits(config.edited_files) if kind == "edits" else code_of(named_code(vars(config))[kind])
+    use = use_of(kind, vars(config))
+    if (subject := (code, use, opened_files.command_number())) not in _VERSIONS:
+        _VERSIONS[subject] = Version(use, code, _fixed_probes(kind, config))
+    return _VERSIONS[subject]
 
 
 def _fixed_probes(kind: str, config: RunConfig) -> list[Probe]:

@@ -78,11 +78,8 @@ def _with_stored_paths(config: RunConfig, store: RunStore) -> RunConfig:
     if config.full_paths or not config.paths_as_names():
         return config
     earlier = replace(config, full_paths=True)
-    return earlier if _was_started(earlier.record(), store) else config
-
-
-def _was_started(record: dict, store: RunStore) -> bool:
-    return store.load(record) is not None or (store.root / "checkpoints" / store.stem(record)).is_dir()
+    was_started = store.load(record := earlier.record()) is not None or store.checkpoint_folder(record).is_dir()
+    return earlier if was_started else config
 
 
 def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: Execution | None) -> list[Started]:
@@ -96,25 +93,29 @@ def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: 
     started = [*_started_runs(store), *_interrupted_by_earlier_version(configs, store)] if versions else []
     # A data function comes first, since it may set variables that the rest of its module needs.
     for version, config in sorted(versions.values(), key=lambda pair: pair[0].kind != "data"):
-        subject = _subject(version.kind, config.record())
-        stored, note = _by_hash(version, subject, started, store), _note_of(store, subject)
-        version.match(stored, execution, _read_note(note))
-        if execution is not None and stored.keys() - {version.key_hash}:
-            with suppress(OSError):
-                note.parent.mkdir(parents=True, exist_ok=True)
-                note.write_text(version.key_hash, encoding="utf-8")
+        _match(version, config.record(), started, store, execution)
     return started
 
 
-def _note_of(store: RunStore, subject: object) -> Path:
-    """Return the file that names the version that was checked last, for when syntax and files fit several."""
-    return cache_dir() / "versions" / digest(repr([str(store.root.resolve()), subject]))
-
-
-def _read_note(note: Path) -> str:
+def _match(
+    version: Version, record: Mapping, started: Sequence[Started], store: RunStore, execution: Execution | None
+) -> None:
+    """Choose the hash of a version among the started runs that use the same piece of code as the record."""
+    kind, subject, stored = version.kind, _subject(version.kind, record), defaultdict(list)
+    patches = earlier_patches(store, version.code) if kind == "edits" else ()
+    for other, inputs, run in started:
+        has_same_patch = edit_hash(other.get("edits") or ()) in patches
+        if has_same_patch or _subject(kind, other) == subject:
+            stored[_hash_in(kind, other)].append(Stored(inputs.get(kind, {}), run, has_same_patch))
+    # The note names the version that was checked last, for when syntax and files fit several.
+    note, last_checked = cache_dir() / "versions" / digest(repr([str(store.root.resolve()), subject])), ""
     with suppress(OSError, ValueError):
-        return note.read_text(encoding="utf-8")
-    return ""
+        last_checked = note.read_text(encoding="utf-8")
+    version.match(stored, execution, last_checked)
+    if execution is not None and stored.keys() - {version.key_hash}:
+        with suppress(OSError):
+            note.parent.mkdir(parents=True, exist_ok=True)
+            note.write_text(version.key_hash, encoding="utf-8")
 
 
 def _subject(kind: str, record: Mapping) -> tuple:
@@ -133,16 +134,6 @@ def _hash_in(kind: str, record: Mapping) -> str:
     return "".join(dict.fromkeys(str(edit).rpartition(":")[2] for edit in record["edits"]))
 
 
-def _by_hash(version: Version, subject: tuple, started: Sequence[Started], store: RunStore) -> dict[str, list[Stored]]:
-    kind, stored = version.kind, defaultdict(list)
-    patches = earlier_patches(store, version.code) if kind == "edits" else ()
-    for record, inputs, run in started:
-        has_same_patch = edit_hash(record.get("edits") or ()) in patches
-        if has_same_patch or _subject(kind, record) == subject:
-            stored[_hash_in(kind, record)].append(Stored(inputs.get(kind, {}), run, has_same_patch))
-    return stored
-
-
 def _started_runs(store: RunStore) -> Iterator[Started]:
     yield from ((run.config, recorded_inputs(run), run) for run in store.runs())
     yield from ((*noted, None) for noted in map(noted_inputs, (store.root / "checkpoints").glob("*")) if noted[0])
@@ -155,7 +146,7 @@ def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStor
         for which, full_paths in (("bytes_hash", True), ("modules_hash", config.full_paths)):
             hashes = {f"{kind}_source": getattr(code, which) for kind, code in codes.items()}
             record = replace(config, full_paths=full_paths).record() | hashes
-            if (store.root / "checkpoints" / store.stem(record)).is_dir():
+            if store.checkpoint_folder(record).is_dir():
                 yield record, {}, None
 
 
@@ -175,11 +166,11 @@ def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
         codes = {kind: code_on_disk(name) for kind, name in named_code(record).items()}
     except ConfigError:
         return False
-    codes |= {"edits": code_of_edits(tuple(map(file_of, edited)))} if edited else {}
+    codes |= {"edits": code_of_edits([*map(file_of, edited)])} if edited else {}
     started = [*_started_runs(store)] if codes else []
     for kind, code in codes.items():
-        version, subject = Version((kind, "on disk"), code, ()), _subject(kind, record)
-        version.match(_by_hash(version, subject, started, store), None, _read_note(_note_of(store, subject)))
+        version = Version((kind, "on disk"), code, ())
+        _match(version, record, started, store, None)
         if version.key_hash != _hash_in(kind, record):
             return False
     return True

@@ -2,14 +2,13 @@
 
 import difflib
 import re
-import subprocess
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
 import aldsgd
 from aldsgd.records.labels import edit_hash
+from aldsgd.records.provenance import git
 from aldsgd.records.runs import write
 from aldsgd.records.store import RunStore
 from aldsgd.support import installation
@@ -21,18 +20,12 @@ from experiments.running.versions.users_code import Code, code_of_edits
 _HEADER = f"An edit of aldsgd {aldsgd.__version__}"
 
 
-def _git(*arguments: str) -> bytes:
-    with suppress(OSError, subprocess.SubprocessError):
-        command = ["git", "-C", str(installation.PACKAGE.parent), *arguments]
-        return subprocess.run(command, check=True, capture_output=True, timeout=30).stdout
-    return b""
-
-
 @cache
 def unedited_file(name: str) -> bytes | None:
     """Return the certified contents of a file, or None if git does not have them. An edit may be committed."""
-    certifying = _git("log", "-1", "--format=%H", "--", str(CERTIFICATE)).decode().strip()
-    versions = (_git("show", f"{commit}:./{name}") for commit in ("HEAD", certifying) if commit)
+    root = installation.PACKAGE.parent
+    certifying = (git(root, "log", "-1", "--format=%H", "--", str(CERTIFICATE)) or b"").decode().strip()
+    versions = (git(root, "show", f"{commit}:./{name}") for commit in ("HEAD", certifying) if commit)
     return next((content for content in versions if content and is_certified(name, content)), None)
 
 
@@ -60,7 +53,7 @@ def keep_patches(store: RunStore, configs: Sequence[RunConfig]) -> None:
         patch = store.root / "edits" / f"{edit_hash(config.record()['edits'])}.patch"
         if not patch.exists():
             patch.parent.mkdir(exist_ok=True)
-            write({patch: _patch_of(code_of_edits(tuple(config.edited_files)))})
+            write({patch: _patch_of(code_of_edits(config.edited_files))})
 
 
 def earlier_patches(store: RunStore, code: Code) -> set[str]:

@@ -17,6 +17,7 @@ from importlib.metadata import PathDistribution
 from pathlib import Path
 from typing import Any
 
+from aldsgd.records.inputs import OUTPUT
 from aldsgd.records.provenance import PACKAGES
 from aldsgd.support import installation
 from aldsgd.support.as_python import digest
@@ -39,7 +40,7 @@ _RECORDED_PATH = re.compile(r" \([0-9a-f]{8}\)$")
 HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
 
 
-@dataclass
+@dataclass(eq=False)
 class Code:
     """A user's module, or the edited files that matter for a run, as this process has loaded them.
 
@@ -75,31 +76,25 @@ class Code:
         """The hash that versions up to 0.8 put into keys."""
         return digest(b"".join(self.beside.values()))
 
-    def _reads(self) -> list[Read]:
-        return [read for file in self.modules for read in opened_files.reads_of(str(file)) if self._is_input(read)]
-
     def files(self, without: Collection[str] = ()) -> dict[str, str]:
         """Return the hash of each file that the code has read so far, ``without`` those at some paths."""
         unchanged = (read for read in self.mentioned if read.stamp == opened_files.stamp(read.path))
+        reads = {read.path: read for read in (*unchanged, *opened_files.reads_of(self.modules))}
         files = {}
-        for read in {read.path: read for read in (*filter(self._is_input, unchanged), *self._reads())}.values():
+        for read in filter(self._is_input, reads.values()):
             is_same = read.stamp == opened_files.stamp(read.path) or read.path.endswith(".py") and source.is_frozen()
             if read.path not in without:
                 files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
         return files
 
-    def _early(self, of_beginning: Collection[str]) -> list[Read]:
-        """Return what the code has opened when it was imported, or for its beginning."""
-        reads = (read for file in self.modules for read in opened_files.reads_of(str(file)))
-        return [read for read in reads if read.at_import or read.path in of_beginning]
-
     def early_files(self, of_beginning: Collection[str]) -> dict[str, str]:
-        """Return the hashes of those of the early files that it has only read."""
-        return {self._name_of(read): _hash_of(read.path) for read in self._early(of_beginning) if self._is_input(read)}
+        """Return the hash of each file that the code has read at its import or for its beginning.
 
-    def early_outputs(self, of_beginning: Collection[str]) -> list[str]:
-        """Return the names of those that it has written, such as a cache that the next command will read."""
-        return [self._name_of(read) for read in self._early(of_beginning) if opened_files.is_output(read.path)]
+        A file that it has written, such as a cache that the next command will read, has ``OUTPUT`` instead.
+        """
+        early = [read for read in opened_files.reads_of(self.modules) if read.at_import or read.path in of_beginning]
+        outputs = {self._name_of(read): OUTPUT for read in early if opened_files.is_output(read.path)}
+        return {self._name_of(read): _hash_of(read.path) for read in early if self._is_input(read)} | outputs
 
     def _is_input(self, read: Read) -> bool:
         is_code = Path(read.path) in self.modules or read.path.endswith(".py") and not source.is_users_file(read.path)
@@ -165,7 +160,7 @@ def code_on_disk(name: str) -> Code:
     return _read_module(Path(os.path.abspath(spec.origin)), module)
 
 
-def code_of_edits(files: tuple[str, ...]) -> Code:
+def code_of_edits(files: Collection[str]) -> Code:
     """Return the code of some edited files of this project, with the modules that they bring in."""
     return _read_edits(tuple(edit for edit in edits() if file_of(edit) in files))
 
@@ -180,7 +175,7 @@ def _read_edits(entries: tuple[str, ...]) -> Code:
         # The library never imports the scripts, so a module that an edit takes from among them is the user's.
         helpers = set() if file in scripts else scripts
         modules |= imported_files(file, folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
-    opened_files.watch_files(modules.keys() - edited, edited=edited)
+    opened_files.watch(*(modules.keys() - edited), edited=edited)
     module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parents[1]))
     earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
     mentioned = [read for read in _mentioned_files(modules) if not read.path.endswith(".py")]
