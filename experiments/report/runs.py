@@ -7,11 +7,8 @@ import numpy as np
 from aldsgd.records.listings import MissingRuns, load_experiment
 from aldsgd.records.runs import Run
 from experiments.study.listed import listed_results
-from experiments.study.measures import VALUES as VALUES
 from experiments.study.results import Results
 
-#: The name under which the user docs describe the methods of ``Results``.
-Runs = Results
 REFERENCE, LED = "D-PSGD", "AL-DSGD on D-PSGD"
 RELEASED = "D-PSGD (released schedule)"
 

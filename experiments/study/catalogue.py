@@ -7,11 +7,9 @@ torch nor pandas.
 
 import warnings
 from collections.abc import Sequence
-from functools import cache
 from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
-from types import ModuleType
 
 from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support import installation
@@ -34,12 +32,6 @@ BUNDLED = installation.folder() / RESULTS
 def is_study(script: Script) -> bool:
     """Return whether a script is an experiment, a search or a theory check, and not a tool."""
     return script.module not in ENTRY_POINTS and not script.module.startswith("experiments.tools.")
-
-
-@cache
-def script_modules() -> dict[str, ModuleType]:
-    """Import the script of every study, and return it by the name under which its results are stored."""
-    return {script.listed_as: import_module(script.module) for script in registry().values() if is_study(script)}
 
 
 def declared_study(script: Script) -> Study | None:

@@ -44,12 +44,13 @@ from experiments.studies.common.who_leads_table import mean_gain, time_ratio
 from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates
-from experiments.study.catalogue import listed_study, script_modules
+from experiments.study.catalogue import listed_study
 from experiments.study.results import NO_ROW, ListedTrial, Results, Row
 from figures import all as figures
 from figures import style
 from tests.helpers.calling import state_of_checkout
 from tests.helpers.pretended_runs import run_of
+from tests.helpers.studies import script_modules
 
 pytestmark = [
     pytest.mark.long,

@@ -12,10 +12,10 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support import commands, console
 from experiments.all import select_commands
-from experiments.study.catalogue import load_study, script_modules
+from experiments.study.catalogue import load_study
 from figures import all as all_figures
 from tests.experiments.test_tables import network_row
-from tests.helpers.studies import run_study
+from tests.helpers.studies import run_study, script_modules
 from tests.test_readme import listing
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -1,9 +1,12 @@
 """The paper's scripts, called in this process as a shell would call them."""
 
-from functools import partial
+from functools import cache, partial
+from importlib import import_module
 from types import SimpleNamespace
 
+from aldsgd.support.commands import registry
 from experiments.cli import study_command
+from experiments.study.catalogue import is_study
 from tests.helpers.calling import Ended, call
 
 #: The paper's tables and figures that the committed results give, in order.
@@ -20,6 +23,12 @@ PAPER_OUTPUTS = [
     "paper_ablation",
 ]
 PAGE_TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
+
+
+@cache
+def script_modules():
+    """Import the script of every study, and return it by the name under which its results are stored."""
+    return {script.listed_as: import_module(script.module) for script in registry().values() if is_study(script)}
 
 
 def run_study(script, *arguments) -> Ended:

@@ -46,10 +46,10 @@ from experiments.report.statements import (
 from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
-from experiments.study.catalogue import script_modules
 from experiments.theory.rate import statements as rate_statements
 from experiments.theory.scaling import sooner
 from experiments.theory.scaling import statements as scaling_statements
+from tests.helpers.studies import script_modules
 
 pytestmark = [
     pytest.mark.long,

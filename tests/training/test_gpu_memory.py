@@ -29,8 +29,8 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
 from experiments.cli.paper_plan import grid
-from experiments.study.catalogue import script_modules
 from tests.helpers.meta_gpu import counting
+from tests.helpers.studies import script_modules
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
 
