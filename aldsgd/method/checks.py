@@ -15,6 +15,8 @@ from aldsgd.support.errors import ConfigError
 SHAPES = ("row", "number", "tensors")
 #: The names that every state has, and that a method therefore must not declare.
 GIVEN = ("x", "sizes", "shapes", "losses", *DRAWS)
+#: A counter that ends a warm-up shows its effect only after many calls.
+_MANY_CALLS = 1000
 #: Functions that a method could override before version 0.9, and how many arguments each took besides ``self``.
 UNCALLED_HOOKS = {
     "observe": 2,
@@ -56,8 +58,25 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
                 f"the state {name!r} of {type(algorithm).__name__} is {shape!r}; declare 'row', 'number', 'tensors' or "
                 f"a count, or a Fraction of a row, under a name other than {', '.join(GIVEN)}"
             )
+    for method in nested(algorithm):
+        if not ours(type(method)):
+            check_counters(method)
     check_step(algorithm, algorithm.step(0))
     return algorithm
+
+
+def check_counters(method: Algorithm) -> None:
+    """Raise ConfigError if a step depends on how often ``step`` was called, since each command calls it differently."""
+    first = method.step(0)
+    before = {name: value for name, value in vars(method).items() if type(value) in (int, float)}
+    again = method.step(0)
+    counters = {name: value for name, value in before.items() if vars(method).get(name) not in (value, None)}
+    if counters and (again != first or any(method.step(0) != first for _ in range(_MANY_CALLS))):
+        raise ConfigError(
+            f"{type(method).__name__} changes its {min(counters)} whenever it is asked for a step, which happens more "
+            "than once per step; compute it from t, or count in update"
+        )
+    vars(method).update(counters)
 
 
 def check_hooks(algorithm: Algorithm) -> None:

@@ -5,13 +5,16 @@ passes only those that the user gave.
 """
 
 import re
+import warnings
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from inspect import Parameter, signature
 from typing import Any
 
 from aldsgd.method.defaults import note_argument
-from aldsgd.method.overrides import named_in_constructors, unread_coefficients
+from aldsgd.method.overrides import unread_coefficients
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.tracking import module_state
 
 #: The inherited arguments that the run supplies, unless the class sets them.
 _OF_THE_RUN = ("seed", "rotation", "steps_per_epoch")
@@ -35,11 +38,13 @@ def build_subclass(
     own = {name: value for name, value in arguments.items() if name not in inherited}
     chosen = {name: value for name, value in arguments.items() if name in inherited and name in given}
     of_run = {name: arguments[name] for name in _OF_THE_RUN if name in inherited and name in arguments}
-    mentioned = of_run.keys() & named_in_constructors(make)
-    if mentioned:
-        preset = real_arguments(_build_with(make, first, own, chosen))
+    method, preset = _build_with(make, first, own, chosen, of_run), dict[str, Any]()
+    # Only building the class without them shows whether it has defaults of its own. It may also need them.
+    with module_state.preserved(), warnings.catch_warnings(action="ignore"), suppress(Exception):
+        preset = real_arguments(_build_with(make, first, own, chosen, {}))
+    if any(preset.get(name) is not None for name in of_run):
         of_run = {name: value for name, value in of_run.items() if preset.get(name) is None}
-    method = _build_with(make, first, own | of_run, chosen)
+        method = _build_with(make, first, own, chosen, of_run)
     if "steps_per_epoch" in of_run and "period" not in given and method.period != 1:
         method.steps_per_epoch = None  # only the option --period counts within each epoch, and train does not
 
@@ -50,9 +55,11 @@ def build_subclass(
     return method
 
 
-def _build_with(make: type, first: Any, own: Mapping[str, Any], chosen: Mapping[str, Any]) -> Any:
+def _build_with(
+    make: type, first: Any, own: Mapping[str, Any], chosen: Mapping[str, Any], of_run: Mapping[str, Any]
+) -> Any:
     """Build a class. A ``chosen`` argument that it sets itself must have that value, as it has in a run's record."""
-    passed = dict(chosen)
+    passed = {**of_run, **chosen}
     while True:
         try:
             method = make(first, **own, **passed)

@@ -11,9 +11,12 @@ from typing import Any
 from aldsgd.method.leaders import CHOICES
 from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking.used_variables import used_by
 
 #: The arguments that ``ALDSGD`` reads only in its constructor, so that an attribute of the same name does nothing.
 _READ_ONCE = ("selection", "sharpness", "shift", "force_scale")
+#: Code that uses one of these may read any attribute.
+_BY_NAME = {"getattr", "vars", "__dict__", "attrgetter"}
 
 
 def is_overridden(method: Any, name: str) -> bool:
@@ -28,6 +31,7 @@ def _users_attributes(kind: type) -> dict[str, Any]:
 
 def _loaded_names(code: CodeType) -> Iterator[str]:
     yield from (step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_ATTR", "LOAD_SUPER_ATTR"))
+    yield from _BY_NAME.intersection(code.co_names)
     for constant in code.co_consts:
         if isinstance(constant, CodeType):
             yield from _loaded_names(constant)
@@ -37,26 +41,18 @@ def _loaded_names(code: CodeType) -> Iterator[str]:
 
 @lru_cache(maxsize=64)
 def names_read_by(kind: type) -> frozenset[str]:
-    """Return the attributes, of any object, that the user's part of a class reads."""
+    """Return the attributes, of any object, that the user's part of a class and its helper functions read."""
     members = (member for base in kind.__mro__ if not ours(base) for member in vars(base).values())
-    functions = (unwrap(getattr(member, "fget", None) or member) for member in members)
+    functions = (unwrap(getattr(member, "fget", None) or member) for member in (*members, *used_by(kind).code))
     return frozenset(
         name for each in functions if isinstance(each, FunctionType) for name in _loaded_names(each.__code__)
     )
 
 
-def named_in_constructors(kind: type) -> set[str]:
-    """Return the keywords and strings in the user's constructors of a class, among which are the arguments they set."""
-    constructors = (vars(base)["__init__"] for base in kind.__mro__[:-1] if not ours(base) and "__init__" in vars(base))
-    constants = (constant for each in constructors for constant in unwrap(each).__code__.co_consts)
-    parts = (part for constant in constants for part in (constant if isinstance(constant, tuple) else [constant]))
-    return {part for part in parts if isinstance(part, str)}
-
-
 def unread_coefficients(kind: type) -> list[str]:
     """Return the arguments among c1, c2, p1 and p2 that the ``coefficients_at`` of a variant does not use."""
     read = names_read_by(kind)
-    if "coefficients_at" in read or "coefficients_at" not in _users_attributes(kind):
+    if read & {"coefficients_at", *_BY_NAME} or "coefficients_at" not in _users_attributes(kind):
         return []
     return [name for name in ("c1", "c2", "p1", "p2") if name not in read]
 
@@ -97,5 +93,7 @@ def check_spelling(kind: type) -> None:
     hooks = [name for name in (*CHOICES, "coefficients_at") if name not in defined]
     for name, value in defined.items():
         is_unused = callable(value) and name not in read and not callable(getattr(_builtin_base(kind), name, None))
-        if is_unused and (meant := get_close_matches(name, hooks, n=1, cutoff=0.7)):
+        meant = get_close_matches(name, hooks, n=1, cutoff=0.7) if is_unused else None
+        # Each hook takes an argument besides self.
+        if meant and len(signature(value).parameters) > isinstance(value, FunctionType):
             raise ConfigError(f"{kind.__name__}.{name} is never called; did you mean {meant[0]}?")

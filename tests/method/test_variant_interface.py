@@ -1,5 +1,7 @@
 """A subclass of ALDSGD trains with its own leaders, coefficients and update, or is rejected with the cause."""
 
+from contextlib import nullcontext
+
 import numpy as np
 import pytest
 import torch
@@ -8,9 +10,11 @@ from aldsgd import ALDSGD, DPSGD, ConfigError
 from aldsgd.graphs import line, paper_graph
 from aldsgd.method import leader_variants
 from aldsgd.method.algorithm import Wrapper
+from aldsgd.method.checks import checked
 from aldsgd.method.defaults import set_run_seed
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.training.row_check import check_rows_are_independent
 from tests.helpers import reference
 from tests.helpers.stepping import take
 from tests.test_readme import listing
@@ -200,3 +204,65 @@ def sets_after(self, core):
 def test_what_would_be_ignored_is_rejected(body, options, message):
     with pytest.raises(ConfigError, match=message):
         type("Variant", (ALDSGD,), body)(DPSGD(GRAPH), **options)
+
+
+def halved(method):
+    return method.c1 / 2, method.c2 / 2, method.p1 / 2, method.p2 / 2
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        {"coefficients_at": lambda self, t: halved(self)},
+        {"coefficients_at": lambda self, t: [getattr(self, name) / 2 for name in ("c1", "c2", "p1", "p2")]},
+        {"share_at": lambda self, t: 0.5, "get_coefficients": lambda self: (self.c1, self.c2)},
+    ],
+)
+def test_a_variant_may_have_helpers(body, monkeypatch):
+    monkeypatch.setattr("aldsgd.tracking.used_variables.is_users_module", lambda name: name == __name__)
+    method = type("Variant", (ALDSGD,), body | {"__module__": __name__})(DPSGD(GRAPH), p1=0.4)
+    assert [*method.coefficients_at(0)] == [0.15, 0.05, 0.2, 0.1]
+
+
+def with_counter(share):
+    class Counting(ALDSGD):
+        calls = 0
+
+        def step(self, t):
+            self.calls += 1
+            return super().step(t)
+
+        def share_at(self, t):
+            return share(self.calls)
+
+    return Counting(DPSGD(GRAPH))
+
+
+@pytest.mark.parametrize("share", [lambda calls: 0.99**calls, lambda calls: calls > 100, lambda calls: calls % 50 == 0])
+def test_a_step_that_depends_on_a_count_of_its_calls_is_rejected(share):
+    with pytest.raises(ConfigError, match="changes its calls whenever it is asked for a step"):
+        checked(with_counter(share))
+
+
+def test_a_count_without_effect_is_accepted():
+    assert checked(with_counter(lambda calls: 0.5)).calls < 10
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        (lambda g, t, local: g[0].neg_(), "treats a row by its position"),
+        (lambda g, t, local: g.div_(g.norm() if t > 500 else 1), "combines the rows"),
+        (lambda g, t, local: g.mul_((local.workers != 0)[:, None]), None),
+        (lambda g, t, local: g.add_(torch.randn_like(g)), None),
+        (lambda g, t, local: g.div_(g.norm(dim=1, keepdim=True)), None),
+    ],
+)
+def test_an_update_must_not_depend_on_which_rows_a_process_holds(change, message):
+    class Changing(ALDSGD):
+        def update(self, step, state, gradients, local):
+            change(gradients, state.t, local)
+            yield from super().update(step, state, gradients, local)
+
+    with pytest.raises(ConfigError, match=message) if message else nullcontext():
+        check_rows_are_independent(Changing(DPSGD(GRAPH)))

@@ -44,6 +44,20 @@ class Derived(Plain):
     def __init__(self, core, strength=0.2, **others):
         super().__init__(core, half_life=7, p1=strength / 2, **others)
 
+SEEDED = dict(judge="random", seed=5)
+
+class Seeded(ALDSGD):
+    def __init__(self, core, **others):
+        super().__init__(core, **SEEDED | others)
+
+class FixedSeed(ALDSGD):
+    def __init__(self, core, **others):
+        super().__init__(core, **SEEDED, **others)
+
+class NeedsSeed(ALDSGD):
+    def __init__(self, core, **others):
+        super().__init__(core, judge="random", seed=others.pop("seed"), **others)
+
 class Metropolis(DPSGD):
     def __init__(self, graphs, **others):
         super().__init__(graphs, **dict(weights="metropolis") | others)
@@ -85,6 +99,11 @@ def test_the_record_holds_the_real_values_and_gives_the_same_method(words, expec
     assert again.record() == record
     one, other = config.algorithm(5), again.algorithm(5)
     assert [one.step(t) for t in range(12)] == [other.step(t) for t in range(12)]
+
+
+@pytest.mark.parametrize(("name", "seed"), [("Seeded", 5), ("FixedSeed", 5), ("NeedsSeed", 2), ("Plain", 2)])
+def test_a_class_gets_the_seed_of_the_run_unless_it_has_its_own(name, seed):
+    assert configured(name).but(seed=2).algorithm(5).seed == seed
 
 
 def test_only_the_option_counts_a_period_within_each_epoch():
