@@ -8,7 +8,7 @@ import inspect
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
-from functools import cache, partial
+from functools import cache, cached_property, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
@@ -104,6 +104,8 @@ def used_by(*objects: object) -> Used:
             waiting.append(value.__func__)
         elif isinstance(value, property):
             waiting.append(value.fget)
+        elif isinstance(value, cached_property):
+            waiting.append(value.func)
         elif isinstance(value, partial):
             waiting.append(value.func)
             if is_users_module(getattr(value.func, "__module__", "")):

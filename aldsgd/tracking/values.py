@@ -9,6 +9,8 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Set
 from contextlib import suppress
 from enum import Enum
+from functools import partial
+from numbers import Number
 from pathlib import Path
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
@@ -19,7 +21,7 @@ from aldsgd.tracking.certified import METHOD_FILES, edited_paths
 from aldsgd.tracking.module_state import is_large
 from aldsgd.tracking.opened_files import command_number
 from aldsgd.tracking.syntax import parse
-from aldsgd.tracking.used_variables import Used, nested_code, used_by
+from aldsgd.tracking.used_variables import Used, is_users_module, nested_code, used_by
 
 #: These variables say where a run is trained. They differ between its processes, and when it resumes in another job.
 _OF_HOST = re.compile(
@@ -29,7 +31,7 @@ _OF_HOST = re.compile(
 #: Code that uses one of these may compute the name of a variable.
 _READERS = {"environ", "environb", "getenv", "getenvb", "expandvars", "BaseSettings"}
 #: The seeds of one configuration differ in constants with such a name.
-_OF_SEED = re.compile("seed|device", re.IGNORECASE)
+_OF_SEED = re.compile("seed|(?<!per_)device(?!s)", re.IGNORECASE)
 #: The variables that a run of this process has changed. They are logs, caches or counters, and no constants.
 _changing: set[str] = set()
 
@@ -68,7 +70,7 @@ def _describe(name: str, value: Any, mentioned: Collection[str], depth: int = 5)
     """Return a value as text, or None if it is no setting. Of an object, only the attributes that code names count."""
     if not depth or name.startswith("__") or _OF_SEED.search(name) or isinstance(value, ModuleType) or is_large(value):
         return None
-    if isinstance(value, int | float | complex | str | bytes | range | Enum) or type(value).__name__ == "dtype":
+    if isinstance(value, Number | str | bytes | range | Enum | Path) or type(value).__name__ == "dtype":
         return repr(value)
     with suppress(Exception):  # it may be any object
         if callable(value) and hasattr(value, "__name__"):  # as in ACTIVATION = torch.tanh
@@ -78,6 +80,8 @@ def _describe(name: str, value: Any, mentioned: Collection[str], depth: int = 5)
         if isinstance(value, Mapping):
             keys = [key for key in value if key in mentioned] or list(value)
             parts = [(str(key), value[key]) for key in keys]
+        elif isinstance(value, partial) and not is_users_module(getattr(value.func, "__module__", "")):
+            parts = [*(("", part) for part in (value.func, *value.args)), *value.keywords.items()]
         elif isinstance(value, list | tuple | Set):
             parts = [("", part) for part in (sorted(value, key=repr) if isinstance(value, Set) else value)]
         else:
@@ -124,7 +128,8 @@ class RunConstants:
         self.variables = variables_read(_bytecode(self.used), re.findall(r"\w+", repr([*constants.values()])))
         # The constructor may have copied a value that is gone by now. What it derives from a seed must not count.
         is_seeded = "seed" in vars(method := self.objects[0]).get("made_with", {})
-        self.attributes = [] if is_seeded or not (constants or self.variables) else [("method", method)]
+        name = f"{type(method).__name__}.method"  # so that a counter of one class does not affect another
+        self.attributes = [] if is_seeded or not (constants or self.variables) else [(name, method)]
         self.first = constants_read(self.used, self.attributes)
 
     def drop_changed(self) -> None:

@@ -9,7 +9,7 @@ import pytest
 from aldsgd import load, train
 from aldsgd.records.labels import by_configuration
 from aldsgd.records.store import RunStore
-from aldsgd.tracking.values import variables_read
+from aldsgd.tracking.values import RunConstants, variables_read
 from experiments import run
 from experiments.tools import pack
 from tests.helpers.calling import SHORT, call
@@ -32,6 +32,7 @@ class Lazy(DPSGD):
 def make():
     return Lazy(ring(4))
 """
+COPIES = "def __init__(self, graph):\n        super().__init__(graph)\n        self.k = K"
 OPTIONS = *SHORT, "--train-images", 80, "--epochs", 4, "--batch", 4, "--workers", 4, "--graph", "ring"
 
 
@@ -141,6 +142,11 @@ CONSTANTS = {
     "default": ("period()", "K = {}\ndef period(k=K):\n    return k"),
     "closure": ("period()", "def constant(k):\n    return lambda: k\nperiod = constant({})"),
     "partial": ("period()", "def same(k):\n    return k\nperiod = functools.partial(same, {})"),
+    "partial of a library": ("period()", "period = functools.partial(max, 1, {})"),
+    "fraction": ("K", "from fractions import Fraction\nK = Fraction({})"),
+    "path": ("FILE.name", "from pathlib import Path\nFILE = Path('{}')"),
+    "not a device": ("NUM_DEVICES", "NUM_DEVICES = {}"),
+    "cached property": ("C().k", "K = {}\nclass C:\n    k = functools.cached_property(lambda self: K)"),
     "other module": ("my_config.K", "import my_config\nmy_config.K = {}"),
     "table of functions": ("RULES['a']()", "K = {}\nRULES = dict(a=lambda: K)"),
     "variable": ("os.environ[NAME]", "NAME = 'MY_PERIOD'\nos.environ[NAME] = '{}'"),
@@ -160,13 +166,24 @@ def test_save_run_joins_only_the_seeds_with_the_same_constant(monkeypatch, kind)
 
 @pytest.mark.parametrize("period", ["K", "self.k"])
 def test_a_constant_counts_as_the_run_has_read_it_and_not_as_it_is_later(period):
-    write(period, body="def __init__(self, graph):\n        super().__init__(graph)\n        self.k = K")
+    write(period, body=COPIES)
     module, runs = importlib.import_module("my_lazy"), []
     for seed, module.K in enumerate((10, 10, 20)):
         runs.append(trained(seed) if period == "K" else module.make())
     for seed, each in enumerate(runs):
         (each if period == "K" else trained(seed, each)).save_run("a")
     assert seeds() == [[0, 1], [2]]
+
+
+def test_a_counter_of_one_class_does_not_hide_the_constants_of_another():
+    write("self.k", head="K = 10\nclass Counting(DPSGD):\n    def read(self): return K, self.calls", body=COPIES)
+    module = importlib.import_module("my_lazy")
+    counting = module.Counting(module.ring(4))
+    constants = RunConstants(counting)
+    counting.calls = 1
+    constants.drop_changed()
+    first, module.K = module.make(), 20
+    assert RunConstants(first).hash() != RunConstants(module.make()).hash()
 
 
 def test_a_constant_of_the_model_counts():
