@@ -77,7 +77,8 @@ class Settings(TrainingOptions, RecordsGiven):
 
     @property
     def unused(self) -> dict[str, str]:
-        return super().unused | ({} if callable(self.schedule) else {"schedule_per": "a scheduler as schedule"})
+        found = super().unused | ({} if isinstance(self.split, str) else {"split_seed": "a split by name"})
+        return found | ({} if callable(self.schedule) else {"schedule_per": "a scheduler as schedule"})
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Settings) or type(other) is not type(self):

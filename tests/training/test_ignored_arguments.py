@@ -27,6 +27,7 @@ CASES = {
     "allow_disconnected = 'no' must be": lambda: DPSGD(ring(3), allow_disconnected="no"),
     "Dirichlet alpha 0.1 has no meaning": lambda: trained(split=[[0], [1], [2]], dirichlet_alpha=0.1),
     "for the iid split: use the dirichlet split": lambda: trained(split="iid", dirichlet_alpha=0.1),
+    "split_seed has no effect": lambda: Settings(split=[[0], [1]], split_seed=1),
     "below the minimum of 2": lambda: trained(split=[[0], [1], [2]], min_shard=2),
     "sharpness has no effect": lambda: ALDSGD(DPSGD(ring(3)), sharpness=3.0),
     "force_scale has no effect": lambda: ALDSGD(DPSGD(ring(3)), force_scale="lr"),
