@@ -42,6 +42,11 @@ def equal_weight_alpha(laplacian: np.ndarray, rule: str = "nonzero") -> float:
     return float(2 / (low + nonzero[-1]))
 
 
+def gossip_matrix(topology: Topology, alpha: float) -> np.ndarray:
+    """W = I - alpha L with all edges active, float64 (n, n)."""
+    return np.eye(topology.n) - alpha * topology.laplacian
+
+
 def metropolis_matrix(topology: Topology) -> np.ndarray:
     """W_ij = 1 / (1 + max(d_i, d_j)) on edges, the diagonal takes the rest; all entries >= 0, float64 (n, n)."""
     w = np.zeros((topology.n, topology.n))

@@ -13,11 +13,17 @@ from hypothesis import strategies as st
 
 from aldsgd.graphs import Topology, complete, line, matcha_graph, matcha_solver, paper_graph, ring, star
 from aldsgd.graphs import weights as mixing
-from aldsgd.graphs.weights import equal_weight_alpha, expected_matcha, matcha_rho, matcha_weights, rho
+from aldsgd.graphs.weights import (
+    equal_weight_alpha,
+    expected_matcha,
+    gossip_matrix,
+    matcha_rho,
+    matcha_weights,
+    rho,
+)
 from aldsgd.support.errors import ConfigError
 from tests.graphs.test_graphs import LEVELS, simple_graphs
 from tests.graphs.test_weights import TWO_ISLANDS
-from tests.helpers.reference import gossip_matrix
 
 
 @pytest.fixture(autouse=True)

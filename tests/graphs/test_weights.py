@@ -11,10 +11,16 @@ from hypothesis import strategies as st
 
 from aldsgd.graphs import Topology, complete, paper_graph, ring, star
 from aldsgd.graphs import weights as mixing
-from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, matcha_weights, metropolis_matrix, rho
+from aldsgd.graphs.weights import (
+    check_gossip_matrix,
+    equal_weight_alpha,
+    gossip_matrix,
+    matcha_weights,
+    metropolis_matrix,
+    rho,
+)
 from aldsgd.support.errors import ConfigError
 from tests.graphs.test_graphs import LEVELS, simple_graphs
-from tests.helpers.reference import gossip_matrix
 
 TWO_ISLANDS = Topology.from_edges(5, [(0, 1), (1, 2), (3, 4)], "islands")
 

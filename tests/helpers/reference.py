@@ -3,11 +3,6 @@
 import numpy as np
 
 
-def gossip_matrix(topology, alpha):
-    """W = I - alpha L with all edges active."""
-    return np.eye(topology.n) - alpha * topology.laplacian
-
-
 def active_neighbours(i, matchings):
     """Active neighbours of worker i, in matching order."""
     found = []

@@ -8,7 +8,7 @@ import torch
 
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.graphs.links import LINKS, AllReduce, Arcs, Broadcast, Link, Pairs, Reduce
-from aldsgd.graphs.weights import rho
+from aldsgd.graphs.weights import gossip_matrix, rho
 from aldsgd.method.step import ALONE, Exchange, Gossip, Meter, Step, costs
 from aldsgd.network.one_process import (
     BLOCK,
@@ -22,7 +22,6 @@ from aldsgd.network.one_process import (
 from aldsgd.support.errors import ConfigError
 from baselines.dpsgd import DPSGD
 from experiments.running.configuration import RunConfig, linked
-from tests.helpers.reference import gossip_matrix
 from tests.helpers.stepping import take
 
 

@@ -21,7 +21,7 @@ from aldsgd.graphs import (
     ring,
     star,
 )  # fmt: skip
-from aldsgd.graphs.weights import equal_weight_alpha, matcha_weights, metropolis_matrix, rho
+from aldsgd.graphs.weights import equal_weight_alpha, gossip_matrix, matcha_weights, metropolis_matrix, rho
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import bounds, spectra
 from aldsgd.theory.leaders import (
@@ -35,7 +35,7 @@ from aldsgd.theory.mixing import base_schedule
 from aldsgd.theory.orders import CORE, Leading, led_rate, period_moments
 from aldsgd.theory.quadratics import exact_trajectory
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
-from tests.helpers.reference import consensus_recursion, gossip_matrix
+from tests.helpers.reference import consensus_recursion
 
 
 @pytest.mark.parametrize("n", [3, 4, 7, 8, 13])

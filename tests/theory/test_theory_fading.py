@@ -8,6 +8,7 @@ import pytest
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import complete, paper_graph, paper_set
+from aldsgd.graphs.weights import gossip_matrix
 from aldsgd.theory.leaders import (
     combine,
     compress,
@@ -32,7 +33,6 @@ from experiments.studies.theory.fading import (
     step_norms,
 )
 from tests.helpers import reference
-from tests.helpers.reference import gossip_matrix
 
 README = (0.3, 0.1, 0.2, 0.2)
 NAMES = ("c1", "c2", "p1", "p2")

@@ -11,6 +11,7 @@ import torch
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.graphs.schedules import hypercube
+from aldsgd.graphs.weights import gossip_matrix
 from aldsgd.theory import records
 from aldsgd.theory.gossip import Unlike, left, moved, products, rest
 from baselines.dpsgd import DPSGD
@@ -20,7 +21,6 @@ from experiments.shared import theory_common
 from experiments.studies.theory.many_workers import one_run
 from experiments.theory import gossip as theory_gossip
 from experiments.theory.gossip import statements as gossip_statements
-from tests.helpers.reference import gossip_matrix
 from tests.helpers.studies import script_modules
 
 ROOT = Path(__file__).parents[2]
