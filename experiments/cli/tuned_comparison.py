@@ -13,6 +13,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import amount
 from aldsgd.tuning.comparison import Comparison
+from aldsgd.tuning.planning import TUNABLE
 from aldsgd.tuning.search import Job, Scores, Search
 from experiments.cli import output, training
 from experiments.cli.heading import print_edits
@@ -121,7 +122,11 @@ def _print_plan(search: Search, configs: Mapping[str, RunConfig], trials: list[P
 def _print_chosen(scores: Scores) -> None:
     print("\nThe chosen values as options, for experiments.run or experiments.check_assumptions:")
     for each in scores.search.contenders:
-        print(f"  {shlex.join(as_flags({'method': each.method, **each.fixed, **scores.chosen[each.label]}))}")
+        values = {"method": each.method, **each.fixed, **scores.chosen[each.label]}
+        # The checker rejects these, and a shell skips what follows the #.
+        of_training = {name: values.pop(name) for name in TUNABLE if name in values and name != "lr"}
+        comment = f"  # to train, add {shlex.join(as_flags(of_training))}" if of_training else ""
+        print(f"  {shlex.join(as_flags(values))}{comment}")
 
 
 def _print_edges(scores: Scores) -> None:

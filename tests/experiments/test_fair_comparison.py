@@ -316,5 +316,6 @@ def test_each_method_of_the_command_has_its_own_values(tmp_path):
     chosen, stored = re.findall("(?m)^  (--method .*)", ended.out), RunStore(tmp_path).stored_keys()
     assert len(chosen) == 2
     for options in chosen:
-        assert call(run, *f"{options} {small}".split(), tmp_path).code == 0
+        assert "--momentum" not in options.partition("#")[0], "the checker has no such option"
+        assert call(run, *f"{options} {small}".replace("# to train, add", "").split(), tmp_path).code == 0
     assert RunStore(tmp_path).stored_keys() == stored, "the printed options name the final runs"
