@@ -22,6 +22,7 @@ from aldsgd.engines.loop import WARM_UP, beside
 from aldsgd.method.algorithm import nested
 from aldsgd.method.step import Step
 from aldsgd.training.own_code import runs_only_builtin_code
+from aldsgd.workers.flat_models import remembered
 
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2
@@ -78,7 +79,7 @@ class StepGraphs:
 
     def _check_update(self, replay: "Replay", step: Step, t: int) -> None:
         """Apply the plain update, and record no further updates unless the graph gives the same."""
-        from aldsgd.training.self_check import check_update, model_buffers
+        from aldsgd.training.self_check import check_update
 
         stepper = self.stepper
         tensors = [getattr(stepper.state, name) for name in stepper.state.placed]
@@ -86,7 +87,7 @@ class StepGraphs:
         for own in stepper.local.own:
             tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
         if step.gradients > 1:  # the update runs further passes, which move BatchNorm's statistics
-            tensors += model_buffers(stepper.workers)
+            tensors += [buffer for module in stepper.workers.modules for buffer in remembered(module)]
         problem = check_update(
             partial(replay, t),
             partial(stepper.update, step),

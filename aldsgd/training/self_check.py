@@ -15,8 +15,8 @@ from aldsgd.engines.check import compare_with_loop, tolerance_of
 from aldsgd.engines.loop import WARM_UP
 from aldsgd.support.errors import one_line
 from aldsgd.training.gradients import SUMS, Passes
-from aldsgd.workers.flat_models import assign, remembered
-from aldsgd.workers.virtual_workers import Workers, forked
+from aldsgd.workers.flat_models import assign
+from aldsgd.workers.virtual_workers import forked
 
 #: An update is compared on at most about this many entries of each tensor, so that the check needs little memory.
 MOST_ENTRIES = 2**20
@@ -97,11 +97,6 @@ def check_update(
         if (actual - expected).norm() > tolerance * (expected - old).norm() + rounding:
             return "the CUDA graph of the update gave other values than the same update without a graph"
     return None
-
-
-def model_buffers(workers: Workers) -> list[Tensor]:
-    """Return everything besides gradients that a forward pass may change in the workers' models."""
-    return [buffer for module in workers.modules for buffer in remembered(module)]
 
 
 def _sample(tensor: Tensor) -> Tensor:

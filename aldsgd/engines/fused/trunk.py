@@ -69,9 +69,9 @@ def _pointer(tensor: Tensor) -> ctypes.c_void_p:
     return ctypes.c_void_p(_address(tensor))
 
 
-def activation_shapes(units: Sequence[Unit], layers: Layers, image: Shape) -> dict[int, Shape]:
-    """Return the shape of each unit's output. The kernels trust these shapes, so mismatches are rejected here."""
-    shapes = {INPUT: image}
+def activation_shapes(units: Sequence[Unit], layers: Layers, size: Sequence[int]) -> dict[int, Shape]:
+    """Return the shape of each unit's output, given torch's size of the input. The kernels trust these shapes."""
+    shapes = {INPUT: (size[-2], size[-1], size[-3])}
     for index, (unit, (conv, norm)) in enumerate(zip(units, layers, strict=True)):
         *sides, channels = shapes[unit.x]
         height, width = ((side + 2 * padding_of(conv)[0] - conv.kernel_size[0]) // conv.stride[0] + 1 for side in sides)
@@ -83,33 +83,21 @@ def activation_shapes(units: Sequence[Unit], layers: Layers, image: Shape) -> di
     return shapes
 
 
-def describe_unit(unit: Unit, conv: nn.Conv2d, input_shape: Shape, output_shape: Shape) -> CUnit:
-    """Return a unit's struct without its addresses."""
-    return CUnit(
-        in_channels=conv.in_channels,
-        out_channels=conv.out_channels,
-        kernel_size=conv.kernel_size[0],
-        stride=conv.stride[0],
-        padding=padding_of(conv)[0],
-        in_height=input_shape[0],
-        in_width=input_shape[1],
-        out_height=output_shape[0],
-        out_width=output_shape[1],
-        has_relu=unit.relu,
-    )
-
-
 def _describe_forward_pass(
     arena: Arena, units: Sequence[Unit], layers: Layers, shapes: dict[int, Shape], outputs: dict[int, Buffer]
 ) -> ctypes.Array[CUnit]:
     """Return the units' structs, with the addresses of their inputs and outputs in an allocated arena."""
     structs = (CUnit * len(units))()
     for index, (unit, (conv, _)) in enumerate(zip(units, layers, strict=True)):
-        described = describe_unit(unit, conv, shapes[unit.x], shapes[index])
+        described = structs[index]
+        described.in_height, described.in_width, described.in_channels = shapes[unit.x]
+        described.out_height, described.out_width, described.out_channels = shapes[index]
+        described.kernel_size, described.stride = conv.kernel_size[0], conv.stride[0]
+        described.padding = padding_of(conv)[0]
+        described.has_relu = unit.relu
         described.x = arena.address(outputs[unit.x])
         described.skip = None if unit.skip is None else arena.address(outputs[unit.skip])
         described.y = arena.address(outputs.get(index))
-        structs[index] = described
     return structs
 
 
@@ -175,8 +163,7 @@ class TrainingTrunk:
         input_gradient: bool,
     ):
         self.library = library
-        batch, channels, height, width = batch_shape
-        shapes = activation_shapes(units, layers, (height, width, channels))
+        batch, shapes = batch_shape[0], activation_shapes(units, layers, batch_shape)
         sizes = {index: (batch, *shape) for index, shape in shapes.items()}
         arena, gradients, last = Arena(), Arena(), len(units) - 1
         y = {index: arena.reserve(*size) for index, size in sizes.items() if index != last}
@@ -255,12 +242,11 @@ class StatisticsTrunk:
         shared: list[Tensor],
     ):
         self.library = library
-        batch, channels, height, width = batch_shape
-        shapes = activation_shapes(units, layers, (height, width, channels))
+        shapes = activation_shapes(units, layers, batch_shape)
         arena = Arena()
         saved = [arena.reserve(conv.in_channels + 5, conv.out_channels) for conv, _ in layers]
         # A unit still reads its inputs while the next one writes (csrc/trunk.cpp).
-        y = _reserve_outputs(arena, units, shapes, batch, release_delay=1)
+        y = _reserve_outputs(arena, units, shapes, batch_shape[0], release_delay=1)
         arena.allocate(shared)
 
         self._input = arena.tensor(y[INPUT]).movedim(-1, 1)
@@ -290,8 +276,7 @@ class InferenceTrunk:
         shared: list[Tensor],
     ):
         self.library = library
-        channels, height, width = image_shape
-        shapes = activation_shapes(units, layers, (height, width, channels))
+        shapes = activation_shapes(units, layers, image_shape)
         arena = Arena()
         is_large = sum(conv.weight.numel() for conv, _ in layers) > CACHED_WEIGHTS
         self._chunk = LARGE_CHUNK if is_large else INFERENCE_CHUNK
