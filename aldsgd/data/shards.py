@@ -303,8 +303,8 @@ class Batches:
 
     Worker i walks through one random permutation of its shard after another, so that a pass shows each
     sample once and a batch may span two passes; epoch e is positions e K b to (e + 1) K b of that walk. A
-    plan is a pure function of (seed, worker, epoch): there is no state, and it does not matter which workers
-    are asked for, or in which order the epochs are.
+    plan is a pure function of (seed, worker, epoch): it does not matter which workers are asked for, or in which
+    order the epochs are.
 
     shards: one int64 index array per worker, as from ``split``; batch: b; steps_per_epoch: K; second: another walk
     over the same shards, independent of the first.
@@ -322,6 +322,8 @@ class Batches:
         self.shards = [np.asarray(shard, dtype=np.int64) for shard in shards]
         self.batch, self.steps_per_epoch, self.seed, self.augment = batch, steps_per_epoch, seed, augment
         self.streams = ("second order", "second augmentation") if second else ("order", "augmentation")
+        #: Each worker's latest pass and its order. The next epoch usually begins within that pass.
+        self._latest: dict[int, tuple[int, np.ndarray]] = {}
 
     def epoch(self, epoch: int, workers: Sequence[int]) -> EpochPlan:
         """The plan of ``workers`` (numbers in 0..n-1, any subset, any order) for epoch 0, 1, ..."""
@@ -336,5 +338,12 @@ class Batches:
         shard, length = self.shards[worker], self.steps_per_epoch * self.batch
         first, skipped = divmod(epoch * length, len(shard))
         last = (skipped + length - 1) // len(shard)
-        passes = [rng(self.streams[0], self.seed, worker, first + q).permutation(shard) for q in range(last + 1)]
+        passes = [self._order(worker, first + q) for q in range(last + 1)]
         return np.concatenate(passes)[skipped : skipped + length]
+
+    def _order(self, worker: int, number: int) -> np.ndarray:
+        """Return the worker's shard in the order of one pass."""
+        if worker not in self._latest or self._latest[worker][0] != number:
+            order = rng(self.streams[0], self.seed, worker, number).permutation(self.shards[worker])
+            self._latest[worker] = number, order
+        return self._latest[worker][1]

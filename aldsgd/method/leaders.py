@@ -1,8 +1,9 @@
 """Turn the two functions that choose AL-DSGD's leaders into the selection matrices S_N and S_tau."""
 
+import math
 from collections.abc import Callable
 from copy import deepcopy
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any
@@ -43,8 +44,20 @@ class Leaders:
 
     def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
         """Return S_N and S_tau (E,), given the losses (E,) and the weights W (E,) of the base algorithm."""
-        table = hood.table(losses, W, candidates)
-        return hood.flatten(self.by_loss(table)), hood.flatten(self.by_degree(table))
+        if losses.is_cuda or not math.isfinite(losses.sum().item()):
+            table = hood.table(losses, W, candidates)
+            return hood.flatten(self.by_loss(table)), hood.flatten(self.by_degree(table))
+        # While all losses are finite, the candidates and the leaders by degree are the same at every step.
+        if (key := (self.by_degree, candidates)) not in hood.constants:
+            first = hood.table(losses, W, candidates)
+            hood.constants[key] = first, ~first.is_candidate, hood.flatten(self.by_degree(first))
+        first, is_barred, S_tau = hood.constants[key]
+        table = replace(
+            first,
+            losses=hood.arrange(losses.double(), is_barred, math.inf),
+            W=hood.arrange(W, hood.is_padding, 0.0),
+        )
+        return hood.flatten(self.by_loss(table)), S_tau.clone()
 
 
 @dataclass(frozen=True)

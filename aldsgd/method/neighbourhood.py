@@ -81,7 +81,8 @@ class Neighbourhood:
         self.col = torch.as_tensor(col, device=device)
         self.itself = torch.as_tensor(heard_by[mine] == col, device=device)
         self.degree = torch.as_tensor(degree[col], dtype=torch.float64, device=device)
-        self._kept: dict = {}
+        #: What rules have computed from these links alone, under keys of their own.
+        self.constants: dict = {}
         self._last_gossip: tuple[float | None, Tensor] = None, self.degree
         self._longest_row = int(degree.max()) + 1
         self.pointer = torch.as_tensor(np.searchsorted(row, np.arange(len(workers) + 1)), device=device)
@@ -89,9 +90,9 @@ class Neighbourhood:
 
     def kept(self, rule, entries: Callable[["Neighbourhood"], Sequence[float]]) -> Tensor:
         """``entries(self)`` as a tensor (E,), worked out once for each rule: later a GPU reads nothing of the host."""
-        if rule not in self._kept:
-            self._kept[rule] = torch.tensor(entries(self), dtype=torch.float64, device=self.row.device)
-        return self._kept[rule]
+        if rule not in self.constants:
+            self.constants[rule] = torch.tensor(entries(self), dtype=torch.float64, device=self.row.device)
+        return self.constants[rule]
 
     @property
     def own_degree(self) -> Tensor:
@@ -122,10 +123,14 @@ class Neighbourhood:
         return Neighbours(
             is_candidate=~is_barred,
             losses=losses.masked_fill_(is_barred, torch.inf),
-            degrees=self.degree.take(self._by_row).masked_fill_(is_barred, -torch.inf),
-            W=W.take(self._by_row).masked_fill_(self.is_padding, 0.0),
+            degrees=self.arrange(self.degree, is_barred, -torch.inf),
+            W=self.arrange(W, self.is_padding, 0.0),
             workers=self.col.take(self._by_row),
         )
+
+    def arrange(self, entries: Tensor, is_masked: Tensor, filler: float) -> Tensor:
+        """Return ``entries`` (E,) in the shape of the ``table``, with ``filler`` at the masked places."""
+        return entries.take(self._by_row).masked_fill_(is_masked, filler)
 
     def flatten(self, weights: Tensor) -> Tensor:
         """Return the entries (E,) of a tensor that has the shape of the ``table``."""

@@ -4,6 +4,7 @@ step can be replayed."""
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import cached_property
+from typing import Any
 
 import torch
 from torch import Tensor
@@ -16,6 +17,8 @@ from aldsgd.workers.virtual_workers import Workers
 
 #: Bytes that all training images may take as floats; of more, each mini-batch is converted by itself.
 READY = 2**26
+#: On a CPU, the inputs of consecutive steps are gathered together while they hold at most this many numbers.
+GATHERED = 2**17
 #: What ``Passes`` accumulates during an epoch, or carries from one step to the next.
 SUMS = ("total", "taken", "losses", "second", "sound", "bounded")
 
@@ -43,6 +46,8 @@ class Passes:
         self.bounded = torch.ones((), dtype=torch.bool, device=device)
         #: The ``sums`` of a checkpoint, from which the next ``begin`` continues instead of from zero.
         self.carried: list[dict[str, float]] = []
+        #: The inputs and targets that have been gathered and not used yet, by their position in the epoch.
+        self._gathered: dict[int, tuple[Tensor, Tensor]] = {}
 
     @cached_property
     def data(self) -> Data:
@@ -79,11 +84,23 @@ class Passes:
                 if place is not None:
                     place.copy_(part)
         self.position.fill_(position)
+        self._gathered.clear()
 
     def fetch(self, plan: EpochPlan | None, position: Tensor) -> tuple[Tensor, Tensor]:
         """Inputs (w, b, ...) and targets (w, b, ...) at a ``position`` (1,) of a plan of the epoch."""
         now = [part if part is None else part.index_select(1, position).squeeze(1) for part in plan]
         return batch_of(self.data, self.workers.dtype, *now)
+
+    def _take_batch(self) -> tuple[Tensor, Tensor]:
+        """Return the next mini-batches. Each is handed out once, since a model may change it in place."""
+        if self.position.is_cuda:
+            return self.fetch(self.plan, self.position)
+        if (position := int(self.position)) not in self._gathered:
+            count = max(1, GATHERED // (self.plan.index[:, 0].numel() * self.data.train_inputs[0].numel()))
+            first = position - position % count  # so that a resumed run finds its inputs aligned alike
+            plan = self.plan.each(lambda part: part[:, first : first + count].transpose(0, 1))
+            self._gathered = dict(enumerate(zip(*batch_of(self.data, self.workers.dtype, *plan), strict=True), first))
+        return self._gathered.pop(position)
 
     def gradients(self, t: int, decay: float, acting: Sequence[int] | None = None) -> None:
         """Losses and gradients, with weight decay, of the next mini-batches; t: step of the run.
@@ -92,19 +109,23 @@ class Passes:
         step, and its gradient is of no meaning.
         """
         workers = self.workers
-        inputs, targets = self.fetch(self.plan, self.position)
+        inputs, targets = self._take_batch()
+        # NumPy's views of the same memory take a fifth of torch's time for so few numbers.
+        counters = self.losses, self.total, self.taken, self.bounded, self.sound, self.position
+        views: list[Any] = [counter if counter.is_cuda else counter.numpy() for counter in counters]
+        losses, total, taken, bounded, sound, position = views
         if acting is None:
             self.losses.copy_(workers.compute_gradients(inputs, targets, t))
-            self.total.add_(self.losses)
-            self.taken.add_(1)
+            total += losses
+            taken += 1
         elif acting:
             self.losses[acting] = workers.compute_gradients(inputs[acting], targets[acting], t, acting)
-            self.total[acting] += self.losses[acting].double()
-            self.taken[acting] += 1
+            total[acting] += losses[acting]
+            taken[acting] += 1
         workers.decay(decay)
-        self.bounded.logical_and_(self.losses.max() < self.samples.bound)
-        self.sound.add_(self.bounded)
-        self.position.add_(1)
+        bounded &= losses.max() < self.samples.bound
+        sound += bounded
+        position += 1
 
     def again(self, t: int) -> Tensor:
         """Gradients (w, P), without weight decay, of the mini-batches of this step at the models as they are now, in

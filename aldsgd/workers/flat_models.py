@@ -9,6 +9,7 @@ import torch
 from torch import Tensor, cat, nn
 from torch.nn.modules.dropout import _DropoutNd
 
+from aldsgd.network.nonfinite import all_finite
 from aldsgd.support.errors import ConfigError, one_line
 
 
@@ -69,19 +70,20 @@ def checked_model(module) -> nn.Module:
     module = unwrapped(module)
     if not isinstance(module, nn.Module):
         raise ConfigError(f"build gives a {type(module).__name__}; return an nn.Module")
-    check_sizes([*module.parameters(), *module.buffers()])
+    tensors = [*module.parameters(), *module.buffers()]
+    check_sizes(tensors)
     own = trainable(module)
     if not sum(p.numel() for p in own):
         raise ConfigError("the model has no trainable parameters; there is nothing to exchange")
     check_ties(own, untrained(module))
-    if any(value.is_complex() for value in (*module.parameters(), *module.buffers())):
+    if any(value.is_complex() for value in tensors):
         raise ConfigError("the model holds complex numbers; keep real ones, such as their real and imaginary parts")
     if any(p.dtype in (torch.float16, torch.bfloat16) for p in own):
         raise ConfigError(
             "the model is in half precision; make it float32, by model.float(), and compute in half with "
             "precision='bf16', or under torch.autocast in your own training loop"
         )
-    if not all(p.isfinite().all() for p in own if not p.is_meta):
+    if not all(all_finite(p.detach().flatten()) for p in own if not p.is_meta):
         raise ConfigError("the initial model holds values that are not finite; fix its initialisation")
     # A part that its builder left in evaluation mode stays so, such as a frozen BatchNorm; the model as a whole trains.
     still = [part for part in module.modules() if not part.training] if module.training else []

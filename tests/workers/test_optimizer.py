@@ -135,13 +135,13 @@ def moved_alone(build, n, loop, rate_of, **settings) -> None:
     """
     data = load("digits").subset(32 * n, 50)
     trainer = Trainer(Single(n), build, data, Settings(epochs=3, batch=8, engine="loop", seed=3, **settings))
-    batches, fetch = [], trainer.passes.fetch
+    batches, compute = [], trainer.workers.compute_gradients
 
-    def fetched(*where):
-        batches.append(fetch(*where))
-        return batches[-1]
+    def noting(inputs, targets, *rest):
+        batches.append((inputs, targets))
+        return compute(inputs, targets, *rest)
 
-    trainer.passes.fetch = fetched
+    trainer.workers.compute_gradients = noting
     trainer.run()
     lr = trainer.settings.lr
     for i in range(n):
