@@ -83,7 +83,7 @@ def test_dirichlet_is_redrawn_for_the_minimum_size_and_gives_up_in_the_end():
         (dict(n=None), "whole number"),
         (dict(n=3, min_size=1.5), "whole number"),
         (dict(n=3, kind="dirichlet", alpha=float("nan")), "alpha"),
-        (dict(n=3, kind="iid", alpha=0.5), "leave it out"),
+        (dict(n=3, kind="iid", alpha=0.5), "use the dirichlet split"),
     ],
 )
 def test_impossible_splits(arguments, words):
