@@ -7,7 +7,7 @@
 import warnings
 from typing import Any
 
-from aldsgd.theory.base_rows import check_edges, check_every_step, check_long_run, check_window
+from aldsgd.theory.base_rows import WRONG_ROWS, check_edges, check_every_step, check_long_run, check_window
 from aldsgd.theory.bound_rows import WRONG_UPDATE, check_bound
 from aldsgd.theory.leader_rows import check_leaders
 from aldsgd.theory.leader_verdicts import LEADER_ROWS
@@ -95,7 +95,7 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
 
 
 def _check_base(setting: Setting) -> dict[str, Result]:
-    results = dict.fromkeys(ASSUMPTIONS, undefined(setting.obstacle or "the rows of W do not sum to 1"))
+    results = dict.fromkeys(ASSUMPTIONS, undefined(setting.obstacle) if setting.obstacle else WRONG_ROWS)
     if setting.obstacle:
         return results | _check_declared_exchanges(setting)
     results |= check_every_step(setting)
@@ -114,10 +114,10 @@ def _check_declared_exchanges(setting: Setting) -> dict[str, Result]:
     if setting.matrix is not None or setting.algorithm.asynchronous:
         return {}
     reading, names = setting.reading, setting.worker_names
-    phases = [
-        PhaseResult(phase.steps, check_connectivity(reading.declared_groups(phase), names), undefined(""))
-        for phase in reading.declared.phases
-    ]
+    phases = []
+    for phase in reading.declared.phases:
+        groups = reading.declared_groups(phase)
+        phases.append(PhaseResult(phase.steps, groups, check_connectivity(groups, names), undefined("")))
     connected, _, steady = join_phases(phases)
     return {"connected": connected, "steady": steady}
 
@@ -126,9 +126,8 @@ def _judge_by_w(setting: Setting, results: dict[str, Result]) -> dict[str, Resul
     """The rows on a method without leaders, which repeat those on W."""
     mean, consensus = results["w_columns"], results["base_rate"]
     if setting.matrix is None and setting.reading.behaviour.weight and results["w_rows"].holds is False:
-        consensus = results.get(
-            "push_sum_rate", undefined("push-sum needs connected workers and columns that sum to 1")
-        )
+        missing = undefined("push-sum needs connected workers and columns that sum to 1")
+        consensus = results.get("push_sum_rate", missing)
         if setting.reading.behaviour.moves_mean and mean.holds:
             mean = undefined("push-sum preserves only a weighted mean, so single steps move the mean model", False)
     return {"mean_preserved": mean, "consensus": consensus, "method_bound": results["bound"]}

@@ -54,11 +54,11 @@ def check_every_step(setting: Setting) -> dict[str, Result]:
         return worst_phase(list(map(check, phases)), [phase.steps for phase in phases], smallest=smallest)
 
     def zero(difference: Callable[[np.ndarray], np.ndarray]) -> Result:
-        return over_the_run(lambda phase: largest_error(map(difference, phase.matrices), is_sample=phase.is_sample))
+        return over_the_run(lambda phase: largest_error(map(difference, phase.seen), is_sample=phase.is_sample))
 
     def check_signs(phase: MixingSequence) -> Result:
         # MATCHA's W has its smallest entry when every matching is active, and the same sums for all active sets.
-        entry = float(phase.matrices.min(initial=0 if setting.is_random else math.inf))
+        entry = float(phase.seen.min(initial=0 if setting.is_random else math.inf))
         method = "estimate" if phase.is_sample and entry > -1e-12 else "exact"
         return Result(f"smallest entry {format_number(entry)}", entry > -1e-12, entry, method=method)
 
@@ -82,7 +82,7 @@ def _check_rho(setting: Setting, phase: MixingSequence) -> Result:
         return undefined(TOO_LARGE)
     if reason := reason_against_moments(phase):
         # Whatever the steps depend on, none does worse than the worst matrix.
-        rho = one_step_factor(phase.matrices)
+        rho = one_step_factor(phase.seen)
         if rho >= BELOW_ONE or phase.drifts or phase.is_inconclusive:
             return undefined(reason)
     else:
@@ -100,9 +100,10 @@ def check_long_run(setting: Setting, results: dict[str, Result]) -> dict[str, Re
     is_push_sum = bool(not results["w_rows"].holds and results["w_columns"].holds and setting.groups.connected)
     phases = []
     for phase in setting.phases:
-        connected = check_connectivity(groups_of_matrices(phase.matrices), setting.worker_names, phase)
+        groups = groups_of_matrices(phase.matrices)
+        connected = check_connectivity(groups, setting.worker_names, phase)
         rate = _check_push_sum(phase) if is_push_sum else _check_rate(setting, phase, results["w_rows"])
-        phases.append(PhaseResult(phase.steps, connected, rate))
+        phases.append(PhaseResult(phase.steps, groups, connected, rate))
     connected, rate, steady = join_phases(phases)
     rows = {"connected": connected, "steady": steady}
     if is_push_sum:
@@ -129,7 +130,7 @@ def _check_rate(setting: Setting, phase: MixingSequence, rows: Result) -> Result
         return check_closed_rate(Contraction(setting.schedule), CORE.weights)
     if not _is_too_large(phase):
         return check_sampled_rate(phase) if phase.is_sample else _exact_rate(matrices)
-    if phase.is_inconclusive or phase.drifts:
+    if phase.is_inconclusive or phase.drifts or phase.misses_growth:
         return undefined(TOO_FEW_STEPS)
     if len(groups_of_matrices(matrices).sources) > 1:
         return undefined("the workers do not reach consensus", False)

@@ -12,6 +12,9 @@ from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.step import Step
 from aldsgd.theory.running_step import Draw, RunningStep, are_equal
 
+#: Steps that take random numbers are repeated so many times in all, to find a rare effect of them.
+_RANDOM_TRIALS = 1024
+
 
 class Behaviour(NamedTuple):
     """What the steps of a method were seen to do.
@@ -21,8 +24,8 @@ class Behaviour(NamedTuple):
         copies: The tensors of its state that hold averages of earlier models, and act on later ones.
         weight: The name of its push-sum weights, if it has any.
         remembers_scores: Whether the scores that choose its leaders depend on earlier steps.
-        is_random: Whether steps of the same kind have different matrices.
-        reacts_to_losses: Whether the losses alone make such a difference.
+        is_random: Whether the matrix of a step depends on random numbers, or on the gradients.
+        reacts_to_losses: Whether it depends on the losses.
         reads_time: Whether its update looks at the number of the step, so that equal steps may differ.
         moves_mean: Whether the workers' mean moved in a run without gradients.
         steps_then_mixes: Whether the steps are X <- M (X - eta G), which the convergence bounds assume.
@@ -53,7 +56,7 @@ def observe(method: Algorithm, lr: float, steps: dict[int, Step], length: int) -
         reads_time = first.state.reads_time or _attributes(method) != attributes
         copies = _acting_copies(method, lr, filled, times)
         found = _compare_runs(method, lr, Behaviour(copies=copies, weight=weight), times, length)
-    return found._replace(reads_time=reads_time, moves_mean=moves_mean)
+    return found._replace(reads_time=reads_time or found.reads_time, moves_mean=moves_mean)
 
 
 def _push_sum_weight(method: Algorithm, steps: dict[int, Step]) -> str:
@@ -114,12 +117,17 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
     fresh, resumed = (RunningStep(method, lr, found.copies, found.weight, replaces_scores=True) for _ in range(2))
     rng, size = np.random.default_rng(0), fresh.size
     first_of_kind: dict[Step, tuple[Draw, np.ndarray]] = {}
-    found = found._replace(steps_then_mixes=size == method.n)
+    found, counter = found._replace(steps_then_mixes=size == method.n), ""
+
+    def differs(t: int, draw: Draw, matrix: np.ndarray) -> bool:
+        return not are_equal(fresh(t, draw).of_models, matrix)
+
     # The last steps are taken twice, the second time with the counters that the end of the run would have.
     for place, t in enumerate([*times, *times[-32:]] if resumed.memory else times):
         if place == len(times) // 2:
             halfway = {name: values.copy() for name, values in resumed.memory.items()}
         if place == len(times):
+            counter = _find_counter(resumed, halfway, times)
             for name, values in resumed.memory.items():
                 if name != found.weight and method.state[name] != "row":
                     values += np.nan_to_num(values - halfway[name], posinf=0, neginf=0) * 2 * length / len(times)
@@ -134,11 +142,25 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
         scores, later_scores = fresh.network.sent, resumed.network.sent
         if scores is not None and not (later_scores is not None and torch.allclose(scores, later_scores)):
             found = found._replace(remembers_scores=True)
-        first_draw, first = first_of_kind.setdefault(method.step(t), (draw, matrix))
-        if not (found.reacts_to_losses or are_equal(matrix, first)):
-            reacts = not are_equal(fresh(t, draw._replace(losses=first_draw.losses)).of_models, matrix)
-            found = found._replace(is_random=True, reacts_to_losses=reacts)
-    return found
+        if not found.reacts_to_losses:
+            seeds = rng.integers(2**62, size=max(_RANDOM_TRIALS // len(times), 1) if fresh.has_drawn else 1).tolist()
+            found = found._replace(
+                is_random=found.is_random or any(differs(t, draw._replace(seed=seed), matrix) for seed in seeds),
+                reacts_to_losses=differs(t, draw._replace(losses=rng.random(method.n)), matrix),
+            )
+        # Edited code can find the time elsewhere than in the state. A user's leaders are seeded by it.
+        first_draw, first = first_of_kind.setdefault(step := method.step(t), (draw, matrix))
+        if not (step.losses or are_equal(matrix, first)) and differs(t, first_draw, first):
+            found = found._replace(reads_time=True)
+    return Behaviour(f"it keeps a counter in its state ({counter}), which may change any step") if counter else found
+
+
+def _find_counter(run: RunningStep, earlier: dict[str, np.ndarray], times: Sequence[int]) -> str:
+    """Return the name of a state that keeps growing by whole numbers, unless it may serve the scores of leaders."""
+    if any(run.method.step(t).judge in run.method.state for t in times):
+        return ""
+    growth = {name: values - earlier[name] for name, values in run.memory.items() if run.method.state[name] != "row"}
+    return next((name for name, each in growth.items() if each.max() >= 1 and (each == each.round()).all()), "")
 
 
 def _explain_difference(run: RunningStep, t: int, draw: Draw, models: np.ndarray) -> str:

@@ -9,12 +9,7 @@ from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.checks import checked
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.theory.check_options import (
-    LEADER_FIELDS,
-    MODELLED_BASES,
-    CheckOptions,
-    defaults_of_aldsgd,
-)
+from aldsgd.theory.check_options import LEADER_FIELDS, MODELLED_BASES, CheckOptions, defaults_of_aldsgd
 from aldsgd.theory.graph_input import DEFAULT_WORKERS
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.sequence import check_worker_count

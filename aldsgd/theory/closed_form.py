@@ -9,12 +9,13 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from aldsgd.method.algorithm import nested
 from aldsgd.method.step import Step
 from aldsgd.theory.method_matrices import Reading
 from aldsgd.theory.mixing import GossipStep, distinct
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.running_step import Draw, are_equal
-from aldsgd.theory.samples import looks_independent
+from aldsgd.theory.samples import looks_independent, looks_shuffled
 
 #: The least number of steps that are run if there are leaders, and the most in any case.
 LEAST_RUNS, MOST_RUNS = 96, 256
@@ -25,6 +26,8 @@ def matches_closed_form(reading: Reading, schedule: Sequence[GossipStep], leadin
     method, found, period = reading.method, reading.behaviour, len(schedule)
     if found.obstacle or found.copies or found.weight or method.centres or len(reading.timeline.phases) > 1:
         return False
+    if any(getattr(inner, "has_own_leaders", False) for inner in nested(method)):
+        return False  # a user's choice may differ only for rare losses or random numbers, which no comparison finds
     (phase,), ids, rng = reading.timeline.phases, reading.timeline.ids, np.random.default_rng(0)
     is_random = any(form.is_random for form in schedule)
     if not (phase.rhythm and _has_probabilities(reading, schedule) if is_random else phase.period):
@@ -66,4 +69,5 @@ def _has_probabilities(reading: Reading, schedule: Sequence[GossipStep]) -> bool
         allowed = 5 * np.sqrt(together * (1 - together)) * math.sqrt(len(times)) + 4
         if (np.abs(active.T @ active - together * len(times)) > allowed).any():
             return False
-    return looks_independent(activations, period if 8 * period <= len(ids) else 1)
+    rhythm = period if 8 * period <= len(ids) else 1
+    return looks_independent(activations, rhythm) and looks_shuffled(steps.ids, rhythm)

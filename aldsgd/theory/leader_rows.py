@@ -24,16 +24,11 @@ from aldsgd.theory.phase_rows import check_connectivity
 from aldsgd.theory.rounding import in_full, round_inward
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import groups_of_matrices
-from aldsgd.theory.verdicts import (
-    TOO_FEW_STEPS,
-    TOO_LARGE,
-    Result,
-    largest_error,
-    undefined,
-)
+from aldsgd.theory.verdicts import TOO_FEW_STEPS, TOO_LARGE, Result, largest_error, undefined
 
 #: The closed form is not used for a sequence whose period times its workers, or whose period alone, exceeds these.
 MOST_WORKER_STEPS, LONGEST_PERIOD = 512, 32
+_NO_PERIOD = "the matrices that were read are not one period"
 
 
 def check_leaders(setting: Setting, results: dict[str, Result]) -> dict[str, Result]:
@@ -44,8 +39,8 @@ def check_leaders(setting: Setting, results: dict[str, Result]) -> dict[str, Res
     reason = setting.obstacle or _reason_to_skip_closed_form(setting)
     if reason and not setting.is_judged_by_c:
         return dict.fromkeys(LEADER_ROWS, undefined(reason))
-    if setting.matrix is not None and _is_no_period(setting):
-        return dict.fromkeys((*LEADER_ROWS, "consensus"), undefined("the matrices that were read are not one period"))
+    if setting.matrix is not None and not setting.is_one_period:
+        return dict.fromkeys((*LEADER_ROWS, "consensus"), undefined(_NO_PERIOD))
     if reason or not setting.has_closed_form:
         return check_led_phases(setting)
     if not results["w_rows"].holds:
@@ -63,10 +58,6 @@ def _remembers(setting: Setting) -> bool:
     return setting.is_judged_by_c and setting.led_reading.behaviour.remembers_scores
 
 
-def _is_no_period(setting: Setting) -> bool:
-    return len(setting.phases) > 1 or setting.sequence.is_sample or setting.sequence.is_abridged
-
-
 def _reason_to_skip_closed_form(setting: Setting) -> str | None:
     if setting.worker_count > MOST_LED_WORKERS:
         return f"this check takes up to {MOST_LED_WORKERS} workers"
@@ -74,8 +65,8 @@ def _reason_to_skip_closed_form(setting: Setting) -> str | None:
         return None
     if setting.sequence.is_inconclusive:
         return TOO_FEW_STEPS
-    if _is_no_period(setting):
-        return "the matrices that were read are not one period"
+    if not setting.is_one_period:
+        return _NO_PERIOD
     period, workers = setting.matrices.shape[:2]
     if len(setting.groups.sources) == workers and not setting.intended_graphs:
         return "there are no edges"

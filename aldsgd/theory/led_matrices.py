@@ -4,12 +4,12 @@ All orders of the losses are listed if only the order matters and there are few 
 """
 
 import math
-from itertools import permutations
 from typing import NamedTuple
 
 import numpy as np
 
 from aldsgd.graphs.groups import Groups
+from aldsgd.theory.mixing import all_orders
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.running_step import Draw, RunningStep, are_equal
 from aldsgd.theory.sequence import sample_phase
@@ -32,7 +32,7 @@ class LedPhase(NamedTuple):
         choices: Equally likely matrices (D, N, N) for each kind of step. N counts central models and copies too.
         period: The position in ``choices`` of each step of one period.
         is_exact: Whether ``choices`` are all possible matrices, and not a sample.
-        sample: For a phase without a period, its steps with one draw each. They are also the only ``choices``.
+        sample: For a phase without a period, its steps with one draw each. All that it has seen are the ``choices``.
     """
 
     steps: range
@@ -65,30 +65,36 @@ def _collect_phase(run: RunningStep, timeline: Timeline, phase: Phase, rng: np.r
     first_period = phase.steps[: phase.period]
     starts = timeline.first_times(first_period)
     if not 0 < len(starts) <= MOST_KINDS:
-        sample = sample_phase(phase, lambda t: run(t, Draw.random(run.n, rng)).of_models)
-        return LedPhase(phase.steps, run.method.centres, (sample.matrices,), sample=sample)
+        sample = sample_phase(timeline, phase, lambda t: run(t, Draw.random(run.n, rng)).of_models)
+        return LedPhase(phase.steps, run.method.centres, (sample.seen,), sample=sample)
 
     def draw_matrices(start: int, count: int, order: np.ndarray | None = None) -> np.ndarray:
         """Run a step at different times of the phase, since a method may seed its own random numbers by the time."""
         times = range(start, phase.steps.stop, phase.period)
-        matrices = []
+        matrices, shift = [], int(rng.integers(len(times)))
         for place in rng.permutation(count).tolist():
             draw = Draw.random(run.n, rng)
             draw = draw if order is None else draw._replace(losses=np.sort(draw.losses)[order])
-            matrices.append(run(times[place * len(times) // count], draw).of_models)
+            matrices.append(run(times[place * len(times) // count - shift], draw).of_models)
         return np.array(matrices)
 
-    choices = {start: draw_matrices(start, LEAST_RUNS) for start in starts}
-    varying = [start for start, matrices in choices.items() if not _are_all_equal(matrices)]
-    is_listed = not varying or math.factorial(run.n) * len(varying) <= 2 * RUNS
+    choices, drawing = {}, set()
+    for start in starts:
+        choices[start] = draw_matrices(start, LEAST_RUNS)
+        if run.has_drawn:  # so it may have rare outcomes that did not come up yet
+            drawing.add(start)
+    varying = [start for start in starts if start in drawing or not _are_all_equal(choices[start])]
+    is_listed = not drawing and math.factorial(run.n) * len(varying) <= 2 * RUNS
     is_listed = is_listed and all(
-        _are_all_equal(draw_matrices(start, 4, rng.permutation(run.n))) for start in varying for _ in range(6)
+        _are_all_equal(draw_matrices(start, 4, rng.permutation(run.n)))
+        for start in varying
+        for _ in range(max(LEAST_RUNS // len(varying), 6))
     )
     for start in starts:
         if start not in varying:
             choices[start] = choices[start][:1]
         elif is_listed:
-            orders = np.array(list(permutations(range(1, run.n + 1)))) / (run.n + 1)
+            orders = (all_orders(run.n) + 1) / (run.n + 1)
             choices[start] = np.array([run(start, Draw(losses, 0)).of_models for losses in orders])
         else:
             count = RUNS * 16 // max(run.size, 16) // len(varying) - LEAST_RUNS

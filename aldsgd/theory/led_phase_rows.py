@@ -20,12 +20,7 @@ from aldsgd.theory.leader_verdicts import (
 )
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, check_sampled_rate, join_phases, worst_phase
 from aldsgd.theory.setting import Setting
-from aldsgd.theory.verdicts import (
-    Result,
-    as_rate,
-    largest_error,
-    undefined,
-)
+from aldsgd.theory.verdicts import Result, as_rate, largest_error, undefined
 
 if TYPE_CHECKING:
     from aldsgd.theory.led_matrices import LedPhase
@@ -49,7 +44,10 @@ def check_led_phases(setting: Setting) -> dict[str, Result]:
         worst, high = rows["worst_rate"], max(each["worst_rate"].largest for each in found)
         rows["worst_rate"] = worst if high == worst.largest else as_worst_case(worst.low, high)
     for key in ("random_rate", "consensus"):
-        judged = [PhaseResult(span, each["connected"], each[key]) for span, each in zip(steps, found, strict=True)]
+        judged = [
+            PhaseResult(phase.steps, phase.groups(setting.worker_count), each["connected"], each[key])
+            for phase, each in zip(phases, found, strict=True)
+        ]
         rows["connected"], rows[key], rows["steady"] = join_phases(judged)
     return rows
 

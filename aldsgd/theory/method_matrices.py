@@ -3,19 +3,21 @@
 import hashlib
 from collections.abc import Hashable
 from functools import cached_property
+from itertools import chain
 
 import numpy as np
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs.groups import Groups
+from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.checks import check_step
-from aldsgd.method.contact import groups_of
+from aldsgd.method.contact import arcs_of, groups_of
 from aldsgd.method.step import Step
 from aldsgd.theory.behaviour import Behaviour, observe
 from aldsgd.theory.led_matrices import LedPhase, collect_matrices
 from aldsgd.theory.recordings import MixingSequence
-from aldsgd.theory.running_step import Draw, RunningStep, are_equal
+from aldsgd.theory.running_step import Draw, RunningStep
 from aldsgd.theory.sequence import sequence_of_phase
 from aldsgd.theory.timeline import Phase, Timeline, read_timeline
 from aldsgd.tracking.users_modules import of_the_user
@@ -58,33 +60,48 @@ class Reading:
     def _size(self) -> int:
         return max(len(repr(step)) for step in {self.step(t) for t in range(min(self.steps, 8))}) + 256
 
-    @cached_property
-    def behaviour(self) -> Behaviour:
-        if self.method.asynchronous:
-            return Behaviour("it is asynchronous")
-        method, timeline = self.method, self.declared
+    def _observe(self, *timelines: Timeline) -> Behaviour:
+        method = self.method
         room = max(MOST_WATCHED_ENTRIES // (method.n * (1 + len(method.state))) ** 2, 2)
         times = set(range(min(WATCHED_STEPS[bool(method.state)], room, self.steps)))
-        for steps, period, _ in timeline.phases:
-            firsts = timeline.first_times(steps) or [steps[0]]
-            firsts = firsts[:: len(firsts) // min(WATCHED_KINDS, room) + 1]
-            # Each kind is watched again late in its phase.
-            times.update(firsts, (steps[-1] - (steps[-1] - t) % (period or 1) for t in firsts))
+        for timeline in timelines:
+            for steps, period, _ in timeline.phases:
+                firsts = timeline.first_times(steps) or [steps[0]]
+                firsts = firsts[:: len(firsts) // min(WATCHED_KINDS, room) + 1]
+                # Each kind is watched again late in its phase.
+                times.update(firsts, (steps[-1] - (steps[-1] - t) % (period or 1) for t in firsts))
         return observe(method, self.lr, {t: self.step(t) for t in sorted(times)}, self.steps)
 
+    @cached_property
+    def _declared_behaviour(self) -> Behaviour:
+        return Behaviour("it is asynchronous") if self.method.asynchronous else self._observe(self.declared)
+
+    @cached_property
+    def behaviour(self) -> Behaviour:
+        """What the steps do in all phases, including those that only the update knows about."""
+        found = self._declared_behaviour
+        if found.obstacle or not found.reads_time:
+            return found
+        return self._observe(self.declared, self.timeline)
+
     def runner(self) -> RunningStep:
-        found = self.behaviour
+        return self._runner_for(self.behaviour)
+
+    def _runner_for(self, found: Behaviour) -> RunningStep:
         return RunningStep(self.method, self.lr, found.copies, found.weight, found.remembers_scores)
 
     @cached_property
     def timeline(self) -> Timeline:
         """The phases of the run. If the update looks at the time, every step has to be run to find them."""
-        if self.behaviour.obstacle or not self.behaviour.reads_time:
+        found, rng = self._declared_behaviour, np.random.default_rng(0)
+        if found.obstacle or not found.reads_time:
             return self.declared
-        run, draw = self.runner(), Draw.random(self.method.n, np.random.default_rng(0))
+        run, draw = self._runner_for(found), Draw.random(self.method.n, rng)
+        # Unlike the identity, models with entries of all sizes show when a step begins to clip or to round.
+        models = rng.standard_normal((run.size, run.size)) * np.geomspace(0.01, 100, run.size)
 
         def step_and_result(t: int) -> tuple[Step, bytes]:
-            result = np.hstack(run(t, draw)).round(10) + 0.0  # which turns -0.0 into 0.0
+            result = np.hstack(run(t, draw, models)).round(8) + 0.0  # which turns -0.0 into 0.0
             return self.step(t), hashlib.sha1(result.tobytes(), usedforsecurity=False).digest()
 
         def form_of(pair: tuple[Step, bytes]) -> Hashable:
@@ -111,14 +128,7 @@ class Reading:
             return "its averaging goes through a central model"
         if self.behaviour.copies:
             return "its averaging goes through stored copies of the models"
-        # If the update looks at the time, then steps that are declared alike may differ without being random.
-        is_random = self.behaviour.is_random and (not self.behaviour.reads_time or self._varies_with_the_seed())
-        return "its update draws its weights at random" if is_random else ""
-
-    def _varies_with_the_seed(self) -> bool:
-        run, losses = self.runner(), np.zeros(self.method.n)
-        times = (t for phase in self.timeline.phases for t in self.timeline.first_times(phase.steps)[:WATCHED_KINDS])
-        return not all(are_equal(run(t, Draw(losses, 0)).of_models, run(t, Draw(losses, 1)).of_models) for t in times)
+        return "its update draws its weights at random" if self.behaviour.is_random else ""
 
     @cached_property
     def sequences(self) -> list[MixingSequence]:
@@ -138,6 +148,18 @@ class Reading:
         """Return the groups of workers between which the steps of a phase send messages."""
         steps = map(self.step, self.declared.first_times(phase.steps) or phase.steps[-WATCHED_KINDS:])
         return groups_of(self.method.n, steps)
+
+    def find_relayed_pairs(self) -> np.ndarray:
+        """Return for each pair of workers whether its weight can only come from several exchanges within one step."""
+        n, steps = self.method.n, self.declared.kinds
+        exchanges = {exchange for step in steps for exchange in step.exchanges}
+        reaches_all = any(isinstance(each.links, AllReduce) or not each.fixed for each in exchanges)
+        if reaches_all or all(len(step.exchanges) < 2 for step in steps):
+            return np.zeros((n, n), dtype=bool)
+        is_relayed = np.ones((n + self.method.centres,) * 2, dtype=bool)
+        for sender, receiver in chain.from_iterable(map(arcs_of, exchanges)):
+            is_relayed[sender, receiver] = is_relayed[receiver, sender] = False
+        return is_relayed[:n, :n]
 
 
 def _without_random_parts(step: Step) -> Hashable:

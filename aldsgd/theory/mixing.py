@@ -42,8 +42,9 @@ def selection(leaders: np.ndarray) -> np.ndarray:
     return np.eye(np.shape(leaders)[-1])[leaders]
 
 
+@lru_cache(maxsize=1)
 def all_orders(n: int) -> np.ndarray:
-    """List the n! orders of n losses."""
+    """List the n! orders of n losses. The result is shared, and must not be changed."""
     return np.array(list(itertools.permutations(range(n))))
 
 

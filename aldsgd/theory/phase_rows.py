@@ -2,12 +2,13 @@
 
 import math
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
 
-from aldsgd.graphs.groups import Groups
-from aldsgd.theory.contraction import BELOW_ONE
+from aldsgd.graphs.groups import Groups, find_groups
+from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
 from aldsgd.theory.intervals import BATCHES
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.samples import stationary_rate, weakens, window_rate
@@ -20,9 +21,10 @@ LARGEST_GROWTH = 1e6
 
 
 class PhaseResult(NamedTuple):
-    """Whether the workers are connected in these steps, and their contraction rate there."""
+    """The groups that these steps form, whether that connects the workers, and their contraction rate there."""
 
     steps: range | None
+    groups: Groups
     connected: Result
     rate: Result
 
@@ -56,6 +58,8 @@ def check_sampled_rate(sample: MixingSequence) -> Result:
     if sample.is_inconclusive:
         return undefined(TOO_FEW_STEPS)
     is_split = len(groups_of_matrices(matrices).sources) > 1
+    if sample.misses_growth and not is_split:
+        return undefined("rare steps outside the sample have large weights, which may drive the workers apart")
     if not sample.drifts:
         low, high = stationary_rate(matrices, sample.rhythm, is_independent=sample.is_independent)
     elif is_split:
@@ -66,7 +70,9 @@ def check_sampled_rate(sample: MixingSequence) -> Result:
         return undefined("its weights keep shrinking, so the workers may stop short of consensus")
     else:
         lows, highs = zip(*map(window_rate, np.array_split(matrices, BATCHES)), strict=True)
-        low, high = (lows[-1], highs[-1]) if lows[-1] > 2 - BELOW_ONE else (min(lows), max(highs))
+        low, high = (lows[-1], highs[-1]) if lows[-1] > AT_MOST_ONE else (min(lows), max(highs))
+        if BELOW_ONE <= low <= AT_MOST_ONE:  # as where each graph is kept for longer than a window
+            return undefined("the steps change too slowly for a sample: none of its windows contracts by itself")
     if is_split:  # such groups keep their difference, whatever rounding or sampling suggests
         low, high = max(low, 1.0), max(high, 1.0)
     elif high >= BELOW_ONE and not sample.drifts and only_averages(matrices):
@@ -120,10 +126,10 @@ def join_phases(phases: Sequence[PhaseResult]) -> tuple[Result, Result, Result]:
 
     contacts = [steps for steps, phase in others if phase.connected.holds]
     pauses = [len(steps) for steps, phase in others if phase.connected.holds is False]
-    if connected.holds is False and contacts:
-        if contacts[-1].start > last.steps.start or 2 * max(pauses, default=0) >= len(last.steps):
-            contact = name_steps(contacts[-1])
-            doubt = undefined(f"all workers meet in {contact}, but the run is too short to show that this recurs")
+    if connected.holds is False and _connect_together([phase.groups for phase in phases]):
+        if contacts and contacts[-1].start > last.steps.start or 2 * max(pauses, default=0) >= len(last.steps):
+            contact = f"in {name_steps(contacts[-1])}" if contacts else "over several phases"
+            doubt = undefined(f"all workers meet {contact}, but the run is too short to show that this recurs")
             return doubt, doubt, listing
     for steps, phase in others if rate.holds else ():
         if not len(steps) * math.log(max(phase.rate.largest, 1.0)) <= math.log(LARGEST_GROWTH) or (
@@ -132,6 +138,11 @@ def join_phases(phases: Sequence[PhaseResult]) -> tuple[Result, Result, Result]:
             reason = f"{name_steps(last.steps)} contract, but {name_steps(steps)} may drive the workers far apart"
             return connected, undefined(reason), listing
     return connected, rate, listing
+
+
+def _connect_together(phases: Sequence[Groups]) -> bool:
+    arcs = [arc for groups in phases for group in groups.members for arc in pairwise([*group, group[0]])]
+    return find_groups(sum(map(len, phases[0].members)), arcs).connected
 
 
 def _summarise(phase: PhaseResult) -> str:

@@ -40,6 +40,7 @@ class MixingSequence(NamedTuple):
         first_step: the number of the first matrix among the steps that were read.
         is_after_split: whether the steps before that one connect more workers.
         steps: the phase of a run that the matrices stand for; None for a list or a recording.
+        missed: matrices (D, n, n) of single steps outside the sample, above all those of kinds that it lacks.
     """
 
     matrices: np.ndarray
@@ -56,6 +57,20 @@ class MixingSequence(NamedTuple):
     first_step: int = 0
     is_after_split: bool = False
     steps: range | None = None
+    missed: np.ndarray | None = None
+
+    @property
+    def seen(self) -> np.ndarray:
+        """All matrices that are known to occur, which a claim about every step has to cover."""
+        return self.matrices if self.missed is None else np.concatenate([self.matrices, self.missed])
+
+    @property
+    def misses_growth(self) -> bool:
+        """Whether steps outside the sample can move a model much further beyond the others than those in it can."""
+        if self.missed is None:
+            return False
+        inside, outside = (np.abs(each).sum(axis=2).max() - 1 for each in (self.matrices, self.missed))
+        return bool(outside > max(2 * inside, 1e-6))
 
 
 def digest(matrix: np.ndarray, decimals: int = 12) -> bytes:

@@ -76,7 +76,12 @@ class RunningStep:
         copies: The tensors of the method's state that are rows of Z.
         weight: For push-sum, the name of the weights w. The rows of Z are then the models times w.
         replaces_scores: Whether the losses choose the leaders in place of a score from the method's state.
+
+    Attributes:
+        has_drawn: Whether the last step took random numbers from torch's generator.
     """
+
+    has_drawn = False
 
     def __init__(
         self,
@@ -129,12 +134,13 @@ class RunningStep:
         losses, state, network = torch.tensor(draw.losses), self.state, self.network
         state.second, state.receiver = losses, lambda workers, _: torch.rand(len(workers), dtype=torch.float64)
         with of_the_user(f"step {t} of {type(self.method).__name__} fails"), torch.random.fork_rng(devices=[]):
-            torch.default_generator.manual_seed(draw.seed)
+            seeded = torch.default_generator.manual_seed(draw.seed).get_state()
             step = self.method.step(t)
             self._local.acting = None if step.acting is None else sorted(step.acting)
             network.step, network.sent = t, None
             network.replacement = losses if self.replaces_scores and step.judge in self.method.state else None
             advance(self.method, step, network, state, torch.from_numpy(gradients), self._local, losses)
+            self.has_drawn = not torch.equal(seeded, torch.get_rng_state())
 
 
 def are_equal(one: np.ndarray, other: np.ndarray) -> bool:

@@ -5,6 +5,7 @@ which the distribution of a step repeats, such as tau for local steps between ra
 """
 
 import math
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -18,6 +19,8 @@ _DRIFT_RATIO = 8
 #: Steps depend on each other if, at one of these lags, the test statistic exceeds so many standard deviations. It is
 #: as skewed as a chi-squared variable, so independent steps exceed that less than once in a thousand samples.
 _LAGS, _DEPENDENCE = (*range(1, 9), 12, 16, 32), 12
+#: A run has too many equal steps in a row if it exceeds so many shuffled runs by so many standard deviations.
+_SHUFFLES, _EXCESS = 32, 8
 #: Up to so many workers, the rate of independent steps is the spectral radius of their second moments.
 _MOST_POOLED_WORKERS = 32
 
@@ -33,11 +36,16 @@ def choose_windows(steps: range, rhythm: int, most: int) -> tuple[list[int], int
 
 def drifts(sample: np.ndarray) -> bool:
     """Return whether the windows differ by more than chance, or only the last one leaves the workers apart."""
+    *earlier, last = (groups_of_matrices(window).connected for window in np.array_split(sample, BATCHES))
+    # A stronger pull toward random leaders may leave the mean weights as they are, and only spread them more.
+    return _has_moving_mean(sample) or _has_moving_mean(np.square(sample)) or all(earlier) and not last
+
+
+def _has_moving_mean(sample: np.ndarray) -> bool:
     halves = np.array([half.mean(axis=0) for half in np.array_split(sample, 2 * BATCHES)])
     first, second = halves[::2], halves[1::2]
     between, within = (first + second).var(axis=0, ddof=1).sum(), np.square(first - second).mean(axis=0).sum()
-    *earlier, last = (groups_of_matrices(window).connected for window in np.array_split(sample, BATCHES))
-    return bool(between > _DRIFT_RATIO * within + 1e-20) or all(earlier) and not last
+    return bool(between > _DRIFT_RATIO * within + 1e-20)
 
 
 def looks_independent(sample: np.ndarray, rhythm: int = 1) -> bool:
@@ -56,6 +64,23 @@ def looks_independent(sample: np.ndarray, rhythm: int = 1) -> bool:
         if terms.sum() > _DEPENDENCE * math.sqrt(2 * np.vdot(terms, terms)):
             return False
     return True
+
+
+def looks_shuffled(ids: Sequence[int], rhythm: int) -> bool:
+    """Test whether steps equal their predecessors no more often than in a random order, in total and in any stretch.
+
+    ``ids`` are the kinds of all steps that were read, so this also sees a pause that lies between a sample's windows.
+    """
+    rounds = np.reshape(ids[: len(ids) // rhythm * rhythm], (-1, rhythm))
+
+    def count_repeats(rounds: np.ndarray) -> list[int]:
+        totals = np.cumsum([(rounds == np.roll(rounds, lag, axis=0)).sum(axis=1) for lag in range(1, 9)], axis=1).sum(0)
+        return [totals.max(initial=0), *((totals[span:] - totals[:-span]).max(initial=0) for span in (64, 512))]
+
+    rng = np.random.default_rng(0)
+    chance = np.array([count_repeats(rounds[rng.permutation(len(rounds))]) for _ in range(_SHUFFLES)])
+    # The constant allows for counts that are almost always zero.
+    return bool((count_repeats(rounds) <= chance.mean(axis=0) + _EXCESS * (chance.std(axis=0) + 1)).all())
 
 
 def by_position(sample: np.ndarray, rhythm: int) -> list[np.ndarray]:

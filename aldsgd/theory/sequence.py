@@ -17,7 +17,7 @@ from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.paths import user_path
 from aldsgd.theory.recordings import MixingSequence, Recording, digest, judge_list, judge_long_read, judge_short_read
-from aldsgd.theory.samples import choose_windows, drifts, looks_independent
+from aldsgd.theory.samples import by_position, choose_windows, drifts, looks_independent, looks_shuffled
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import Phase, Timeline, read_timeline
 
@@ -30,6 +30,8 @@ MOST_STEPS = 8192
 SAMPLED_STEPS = 1024
 #: A sample must have this many steps with an exchange to show that workers stay apart, or to be tested.
 _FEWEST_EXCHANGES = 128
+#: A sample is completed by so many steps of kinds that it lacks, and by as many of the steps that were not read.
+_MOST_MISSED = 256
 #: A probe computes in float32, so steps that agree in this many decimals are the same.
 _PROBED_DECIMALS = 5
 
@@ -273,22 +275,37 @@ def sequence_of_phase(timeline: Timeline, phase: Phase, matrix_at: Callable[[int
     is_abridged = len(period) > most
     times = timeline.first_times(period) if is_abridged else period
     if not 0 < len(times) <= most:
-        return sample_phase(phase, known_matrix_at)._replace(notes=timeline.notes)
+        return sample_phase(timeline, phase, known_matrix_at)
     matrices = np.array([known_matrix_at(t) for t in times])
     return MixingSequence(matrices, notes=timeline.notes, is_abridged=is_abridged, steps=phase.steps)
 
 
-def sample_phase(phase: Phase, matrix_at: Callable[[int], np.ndarray]) -> MixingSequence:
+def sample_phase(timeline: Timeline, phase: Phase, matrix_at: Callable[[int], np.ndarray]) -> MixingSequence:
     """Return windows of consecutive steps from all over a phase, with what they show about it."""
     workers = len(matrix_at(phase.steps[0]))
     times, rhythm = choose_windows(phase.steps, phase.rhythm, most_steps(workers))
     matrices = np.array([matrix_at(t) for t in times])
-    sample = MixingSequence(matrices, is_sample=True, rhythm=rhythm, steps=phase.steps)
+    sample = MixingSequence(matrices, notes=timeline.notes, is_sample=True, rhythm=rhythm, steps=phase.steps)
+    if missed := timeline.missed_times(phase.steps, times, min(_MOST_MISSED, most_steps(workers) // 2)):
+        sample = sample._replace(missed=np.array([matrix_at(t) for t in missed]))
+        if groups_of_matrices(sample.seen) != groups_of_matrices(matrices):
+            notes = (*sample.notes, "Steps outside the sample connect more workers, but may not recur.")
+            return sample._replace(notes=notes, is_short=True, is_inconclusive=True)
     if (matrices != np.eye(workers)).any(axis=(1, 2)).sum() < _FEWEST_EXCHANGES:
         return sample._replace(is_short=True, is_inconclusive=not groups_of_matrices(matrices).connected)
     if drifts(matrices):
         return sample._replace(drifts=True)
     # A period that is too long to keep is not random, whatever its steps look like.
-    is_independent = not phase.period and looks_independent(matrices, rhythm)
+    is_independent = (
+        not (phase.period or sample.misses_growth or _misses_every_change(sample))
+        and looks_independent(matrices, rhythm)
+        and looks_shuffled(timeline.ids[phase.steps.start : phase.steps.stop], rhythm)
+    )
     # Weights that never repeat and depend on the last ones are those of a schedule that decays or grows.
     return sample._replace(is_independent=is_independent, drifts=not (is_independent or phase.rhythm))
+
+
+def _misses_every_change(sample: MixingSequence) -> bool:
+    """Return whether the sample repeats exactly, although the run has other matrices too."""
+    is_fixed = all(len(draws) == 1 for draws in by_position(sample.matrices, sample.rhythm))
+    return is_fixed and set(map(digest, sample.seen)) != set(map(digest, sample.matrices))

@@ -16,17 +16,16 @@ from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.links import Pairs
 from aldsgd.method.algorithm import Algorithm, names_of
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.theory.check_options import (
-    MOST_LED_WORKERS,
-)
+from aldsgd.theory.check_options import MOST_LED_WORKERS
 from aldsgd.theory.checked_method import CheckedMethod
 from aldsgd.theory.graph_input import graph_of_weights, graphs_of_method, inspect_file, match_to_matrices
+from aldsgd.theory.intervals import BATCHES
 from aldsgd.theory.mixing import GossipStep, base_schedule
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.sequence import as_phases, most_steps, order_by_name, without_warm_up
 from aldsgd.theory.spectra import groups_of_matrices
-from aldsgd.theory.timeline import long_run
+from aldsgd.theory.timeline import long_run, name_steps
 from aldsgd.theory.written_weights import clean_weights
 from aldsgd.tracking.certified import edits
 
@@ -61,6 +60,11 @@ class Setting(CheckedMethod):
         """The matrices of a method that ``is_judged_by_c``, for random losses; empty if it has none."""
         found = self.led_reading.led_phases if self.is_judged_by_c else ""
         return [] if isinstance(found, str) else found
+
+    @property
+    def _phases_of_variant(self) -> "list[LedPhase]":
+        """The same, but empty if a closed form makes it needless to collect them."""
+        return self.led_phases if self.matrix is None and self.is_judged_by_c and not self.has_closed_form else []
 
     @property
     def has_matrices(self) -> bool:
@@ -116,6 +120,11 @@ class Setting(CheckedMethod):
         return long_run(self.phases)
 
     @property
+    def is_one_period(self) -> bool:
+        """Whether the whole run repeats ``matrices``."""
+        return len(self.phases) == 1 and not (self.sequence.is_sample or self.sequence.is_abridged)
+
+    @property
     def matrices(self) -> np.ndarray:
         """One period or a sample of W in the long run, (T, n, n). For MATCHA, every matching that can be active is."""
         return self.sequence.matrices
@@ -154,8 +163,7 @@ class Setting(CheckedMethod):
             return False
         from aldsgd.theory.closed_form import matches_closed_form
 
-        is_one_period = len(self.phases) == 1 and not (self.sequence.is_sample or self.sequence.is_abridged)
-        return is_one_period and matches_closed_form(self.led_reading, self.schedule, self.leading)
+        return self.is_one_period and matches_closed_form(self.led_reading, self.schedule, self.leading)
 
     @cached_property
     def parts(self) -> list["Setting"]:
@@ -198,12 +206,14 @@ class Setting(CheckedMethod):
 
     @cached_property
     def _is_used(self) -> np.ndarray:
-        """For each pair i < j, whether either of the two ever gives the other a weight."""
-        used = np.any([phase.matrices.any(axis=0) for part in self.parts or [self] for phase in part.phases], axis=0)
-        if self.has_leaders and self.matrix is None and not self.has_closed_form:  # leaders may have further edges
-            for phase in self.led_phases:
-                used |= phase.mean_weights(len(used))[: len(used), : len(used)] != 0
-        return np.triu(used | used.T, 1)
+        """For each pair i < j, whether either of the two ever gives the other a weight without a relay."""
+        used = np.any([phase.seen.any(axis=0) for part in self.parts or [self] for phase in part.phases], axis=0)
+        for phase in self._phases_of_variant:  # leaders may have further edges
+            used |= phase.mean_weights(len(used))[: len(used), : len(used)] != 0
+        used = np.triu(used | used.T, 1)
+        if self.matrix is None and self.intended_graphs and (used & ~self._is_intended).any():
+            used &= self._is_intended | ~self.reading.find_relayed_pairs()
+        return used
 
     @cached_property
     def _is_intended(self) -> np.ndarray:
@@ -229,7 +239,10 @@ class Setting(CheckedMethod):
         """A sentence for each assumption that was made about the input."""
         if not self.has_matrices:
             return []
-        notes = [note for phase in self.phases for note in phase.notes]
+        sequences = [*self.phases, *(phase.sample for phase in self._phases_of_variant if phase.sample is not None)]
+        notes = [note for phase in sequences for note in phase.notes]
+        for steps in (phase.steps for phase in sequences if phase.drifts and phase.steps is not None):
+            notes.append(f"The weights keep changing in {name_steps(steps)}, so {BATCHES} windows stand for them.")
         if any(phase.is_independent for phase in self.phases):
             notes.append("The random steps count as independent draws, since a test of a sample found no dependence.")
         if self.matrix is not None:

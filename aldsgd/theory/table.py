@@ -84,9 +84,9 @@ def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
     consequence = check.consequence if check.holds is False else ""
     if consequence and key == "mixing_columns" and setting.leading != CORE:
         consequence = f"{EXPECTED} with leaders. {consequence}"
-    if consequence and key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
-        consequence = f"{EXPECTED} with push-sum, which has a bound of its own."
-    if consequence and key == "w_rows" and setting.matrix is None and setting.reading.behaviour.weight:
+    is_probed_push_sum = key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum
+    is_push_sum = key == "w_rows" and setting.matrix is None and setting.reading.behaviour.weight
+    if consequence and (is_probed_push_sum or is_push_sum):
         consequence = f"{EXPECTED} with push-sum, which has a bound of its own."
     return Row(check.assumption, VERDICTS[check.holds], check.value, consequence)
 

@@ -4,6 +4,7 @@ Equal steps are of the same *kind*. A step's *form* is what remains of it withou
 edges. In a phase, the kinds repeat, or only the forms do (a random phase), or neither does (the weights keep changing).
 """
 
+from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple, Protocol
@@ -19,8 +20,10 @@ MOST_PHASES = 16
 #: The total size of the steps after which the reading ends if the rest looks the same, and after which it ends anyway.
 #: A step of a new kind counts ``NEW_KIND`` times, because it has to be built, compared and kept.
 READING_BUDGETS, NEW_KIND = (2**27, 2**30), 32
+#: So many first steps cost nothing if the method returns an object that was seen before, however large it is.
+FREE_STEPS = 2**17
 #: So many steps are compared with the last phase if the rest of the run is not read.
-SPOT_CHECKS = 128
+SPOT_CHECKS = 512
 
 
 class Phase(NamedTuple):
@@ -48,11 +51,13 @@ class Timeline(NamedTuple):
     Attributes:
         kinds: The different steps, in the order in which they first appear.
         ids: The position in ``kinds`` of each step that was read. Any later steps of the run were only sampled.
+        form_ids: For each kind, a number that is the same for kinds with the same form.
         phases: The phases, which together are the whole run.
     """
 
     kinds: list[Any]
     ids: list[int]
+    form_ids: list[int]
     phases: list[Phase]
 
     @property
@@ -65,6 +70,21 @@ class Timeline(NamedTuple):
         """Return the first of these steps of each kind."""
         _, places = np.unique(self.ids[steps.start : steps.stop], return_index=True)
         return sorted((steps.start + places).tolist())
+
+    def missed_times(self, steps: range, sample: Sequence[int], most: int) -> list[int]:
+        """Return up to ``most`` of these steps of kinds that a sample lacks, and as many that were not read."""
+        sampled = {self.ids[t] for t in sample if t < len(self.ids)}
+        counts = Counter(self.form_ids[kind] for kind in self.ids[steps.start : steps.stop])
+        missed = [t for t in self.first_times(steps) if self.ids[t] not in sampled]
+        np.random.default_rng(0).shuffle(missed)  # which spreads those with equally rare forms over the run
+        missed.sort(key=lambda t: counts[self.form_ids[self.ids[t]]])
+        return missed[:most] + _spread(range(max(len(self.ids), steps.start), steps.stop), most)
+
+
+def _spread(steps: range, most: int) -> list[int]:
+    """Return one step from each of at most so many equal stretches. It is random, so that no period hides from it."""
+    length, rng = len(steps) // most + 1, np.random.default_rng(0)
+    return [min(start + int(rng.integers(length)), steps[-1]) for start in steps[::length]]
 
 
 def name_steps(steps: range) -> str:
@@ -100,7 +120,7 @@ def read_timeline(
     # What changes after the end of the run does not count.
     if len(reader.ids) > steps and (len(phases) > 1 or not phases[0].rhythm):
         phases = _find_phases(np.array(reader.ids[:steps]), np.array(reader.form_ids)[reader.ids[:steps]])
-    return Timeline(list(reader.kinds), reader.ids, phases)
+    return Timeline(list(reader.kinds), reader.ids, reader.form_ids, phases)
 
 
 class _Reader:
@@ -111,10 +131,11 @@ class _Reader:
         self.ids: list[int] = []
         self.form_ids: list[int] = []  # of each kind
         self._by_identity: dict[int, int] = {}  # most methods return the same objects, whose hashes take long
+        self._work = 0
 
     def read(self, steps: int, budget: int) -> None:
         for t in range(len(self.ids), max(steps, LEAST_STEPS)):
-            if t >= LEAST_STEPS // 4 and t + NEW_KIND * len(self.kinds) > budget:
+            if t >= LEAST_STEPS // 4 and self._work + NEW_KIND * len(self.kinds) > budget:
                 return
             try:
                 step = self.step_at(t)
@@ -123,6 +144,7 @@ class _Reader:
                     raise
                 return  # a schedule may end with its run
             kind = self._by_identity.get(id(step))
+            self._work += kind is None or t >= FREE_STEPS
             if kind is None:
                 kind = self.kinds.setdefault(step, len(self.kinds))
                 if kind == len(self.form_ids):
@@ -134,8 +156,7 @@ class _Reader:
         """Return whether a sample of the later steps, with the last ones, follows the pattern of a phase."""
         if not phase.rhythm:
             return True
-        drawn = np.random.default_rng(0).integers(later.start, later.stop, SPOT_CHECKS).tolist()
-        for t in (*drawn, *later[-BRIEF:]):
+        for t in (*_spread(later, SPOT_CHECKS), *later[-BRIEF:]):
             kind = self.ids[phase.steps[(t - phase.steps.start) % (phase.period or phase.rhythm)]]
             step = self.step_at(t)
             if phase.period and self.kinds.get(step) != kind:

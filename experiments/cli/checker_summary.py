@@ -140,7 +140,7 @@ def describe_input(setting: Setting) -> str:
     if len(setting.phases) > 1:
         return f"{len(setting.phases)} phases on {setting.worker_count} workers"
     steps = amount(len(setting.matrices), "step")
-    is_period = not (setting.sequence.is_sample or setting.sequence.is_after_split or setting.sequence.is_abridged)
+    is_period = setting.is_one_period and not setting.sequence.is_after_split
     return f"{'a period of ' if is_period else ''}{steps} on {setting.worker_count} workers"
 
 
@@ -213,8 +213,8 @@ def _mean_preserved(setting: Setting, checks: Mapping[str, Check]) -> str:
 def _worst_sum(setting: Setting, line: str) -> str:
     """Name the row or the column whose sum is furthest from 1."""
     axis = 1 if line == "column" else 2
-    phase = max(setting.phases, key=lambda each: np.abs(each.matrices.sum(axis=axis) - 1).max())
-    sums = phase.matrices.sum(axis=axis)
+    phase = max(setting.phases, key=lambda each: np.abs(each.seen.sum(axis=axis) - 1).max())
+    sums = phase.seen.sum(axis=axis)
     place, worker = map(int, np.unravel_index(np.abs(sums - 1).argmax(), sums.shape))
     if phase.steps is not None and (phase.is_sample or phase.is_abridged):
         when = f" within {name_steps(phase.steps)}"

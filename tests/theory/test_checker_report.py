@@ -118,6 +118,7 @@ def home(tmp_path, monkeypatch):
         ("--graph=file:{}/odd.csv:W", "--graph=file:odd.csv:W"),
         ("table:{}/odd.csv,price", "table:odd.csv,price"),
         ("--report={}/review.html", "--report=review.html"),
+        ("--report={}/new/folder/review.html", "--report=review.html"),
         ("--data={}", "--data=DIR"),
     ],
 )
