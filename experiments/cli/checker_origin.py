@@ -25,18 +25,18 @@ FOLDER = "DIR"
 _OUTPUTS = (".html", ".png", ".pdf", ".svg")
 #: What precedes a path in an argument, as in ``--data=table:PATH``, and what follows it, as in ``PATH:ARRAY``.
 _BEFORE_PATH, _AFTER_PATH = re.compile(r"^|(?<=[=:])"), re.compile(r"$|[:,]")
-_FILE_IN_FOLDER = re.compile(r"[/\\][^/\\]+\.[A-Za-z]\w*$")
+_FILE_IN_FOLDER = re.compile(r"(?![\w-]+[=:]).*[/\\][^/\\]+\.[A-Za-z]\w*$")
 _STARTS_WORD = r"(?<![\w)\]/\\.-])"
 _ABSOLUTE_FOLDERS = r"(?:[A-Za-z]:)?[/\\]+(?:[^\s/\\]+[/\\]+)+"
 
 
 def _paths_in(argument: str) -> Iterator[str]:
-    """Yield the part of an argument that names a file or a folder, if there is one."""
+    """Yield the longest part of an argument that names a file or a folder, if there is one."""
     starts, ends = ([found.start() for found in mark.finditer(argument)] for mark in (_BEFORE_PATH, _AFTER_PATH))
     parts = sorted((argument[start:end] for start in starts for end in ends), key=len, reverse=True)
     # A file that the command will write exists only as far as its folder, or not even that far.
     existing = [part for part in parts if os.path.exists(part) or os.path.isdir(os.path.dirname(part))]
-    yield from [*existing, *filter(_FILE_IN_FOLDER.search, reversed(parts))][:1]
+    yield from [*existing, *filter(_FILE_IN_FOLDER.match, parts)][:1]
 
 
 def _file_of_module(argument: str) -> Path | None:
