@@ -26,6 +26,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.inline_figure import InlineFigure
 from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
+from experiments.report.headings import shown_label
 from experiments.report.latex_tables import figure_caption
 from experiments.shared.forked import run_all
 from experiments.shared.outputs import write_output
@@ -141,8 +142,8 @@ def verbatim(name: str) -> str:
 
 def brief(label: str) -> str:
     """How a method is called where there is little room: shorter in a column."""
-    label = verbatim(label)
-    return label.replace("three graphs", "3 graphs").replace("released schedule", "released") if narrow() else label
+    label = verbatim(shown_label(label))
+    return label.replace("three graphs", "3 graphs") if narrow() else label
 
 
 #: The parts of each figure's caption. They are written to a text file and never drawn into the image.

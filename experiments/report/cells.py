@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
 from experiments.report.escaping import printable
-from experiments.report.headings import default_heading
+from experiments.report.headings import default_heading, shown_label
 from experiments.study.results import Results
 
 if TYPE_CHECKING:
@@ -154,7 +154,7 @@ class Table(NamedTuple):
         lines = [[self.heading(title) for title in self.rows.columns]]
         for row in self.rows.to_numpy().tolist():
             name, *cells = map(shown_text, row)
-            lines.append([self.shown.get(name, name), *cells])
+            lines.append([self.shown.get(name, shown_label(name)), *cells])
         return [[printable(str(cell)) for cell in line] for line in lines]
 
 

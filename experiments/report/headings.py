@@ -37,7 +37,16 @@ REFERENCES = {
     "D-PSGD's, mean over conditions": "D-PSGD, averaged over the conditions",
     "D-PSGD's, each at its best": "D-PSGD, each at its best learning rate",
 }
+#: Parts of run labels, which programs read -> the names that the paper's tables and the pages use.
+METHOD_NAMES = {"D-PSGD (released schedule)": "authors' D-PSGD", "on released schedule": "on authors' D-PSGD"}
 DIFFERENCE = re.compile(r"(?:(?P<model>worst|mean|averaged), )?less (?P<reference>.+)")
+
+
+def shown_label(label: str) -> str:
+    """Return what a reader sees of a run's label."""
+    for stored, shown in METHOD_NAMES.items():
+        label = label.replace(stored, shown)
+    return label
 
 
 def default_heading(title: str) -> str:
