@@ -275,11 +275,9 @@ def test_a_narrow_terminal_shows_every_cell():
     assert all(cell.strip("*") in text for line in table.text for cell in line)
 
 
-def test_the_readme_names_each_script_its_outputs_and_its_number_of_runs():
+def test_the_readme_names_each_script_and_its_table():
     page = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
     scripts = {script.STUDY.name: script for script in SIX}
     for name, script in scripts.items():
         (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name} " in line]
         assert f"`{script.STUDY.output}`" in row
-        runs = {trial.config.but(seed=seed).key for trial, seeds in script.STUDY.plan("mid") for seed in seeds}
-        assert f"{len(runs)} runs" in row

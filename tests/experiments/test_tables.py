@@ -471,7 +471,7 @@ def test_a_full_disk_keeps_what_was_there(small, tmp_path, monkeypatch, capsys):
     assert script("all", all_figures.draw, [*arguments, str(tmp_path)]) == 2
     error = capsys.readouterr().err
     assert error.count("No space left") == error.count("\n") == 2
-    assert [path.name for path in tmp_path.iterdir() if path.is_file()] == ["table.md"]
+    assert {path.name for path in tmp_path.iterdir() if path.is_file()} - {".aldsgd-outputs"} == {"table.md"}
     assert (tmp_path / "table.md").read_text() == "old"
 
 
