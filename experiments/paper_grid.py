@@ -1,13 +1,14 @@
-"""Train the missing runs of the paper's six scripts, the most informative first.
+"""Train the missing runs of the paper's six scripts at full size, the most informative first.
 
     python -m experiments.paper_grid --list                    the runs, and the hours that the missing ones take
-    python -m experiments.paper_grid --measure                 the same for your own GPU
+    python -m experiments.paper_grid --measure                 the same for your own GPU or CPU
     python -m experiments.paper_grid --gpus all --data DIR     everything, on all idle GPUs
     python -m experiments.paper_grid --dataset cifar10 --seeds 0 --data DIR    every CIFAR-10 table once
     python -m experiments.paper_grid --preset mid --data DIR   the small ResNet, on a CPU
 
 The same command resumes after an interruption. The runs are those of main_result, final_accuracy,
 convergence, communication, sparsity and ablation. A run that several of them share is trained once.
+Our recorded runs are reused, unless you give --results.
 
 Another --precision produces separate runs, which a script shows if it is given the same --precision.
 With three or more seeds, --compare tests whether their accuracies differ from float32's.

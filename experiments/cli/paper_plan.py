@@ -25,7 +25,7 @@ class Stage(IntEnum):
 
 
 TITLES = {
-    Stage.PREREGISTERED: "the main result's three runs, all seeds",
+    Stage.PREREGISTERED: "the main result's three runs",
     Stage.MAIN_TABLES: "the first four scripts, seed 0",
     Stage.OTHER_TABLES: "sparsity and ablation, seed 0",
     Stage.MAIN_RESULT_SEEDS: "the rest of main_result",

@@ -1,9 +1,11 @@
 """Tell the user which runs a table or a figure lacks, what they cost, and how to train them."""
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
+from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from aldsgd.support.errors import amount
 from experiments.running.configuration import RunConfig
@@ -12,6 +14,7 @@ from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import BUNDLED, paper_studies, studies_of
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
+from experiments.study.lookup import find_runs
 from experiments.study.results import Results, distinct_runs
 
 
@@ -26,14 +29,37 @@ def training_hint(
     return f"{wrapped(' '.join(filter(None, sentences)))}\n  {command}"
 
 
-def warn_of_missing_runs(study: Study, results: Results, state: str = "is incomplete") -> None:
-    """Print the hint for a user's folder. Most of our full-size runs are missing, and only the captions say so."""
-    if not results.num_missing or results.folder.resolve() == BUNDLED.resolve():
-        return
+def _cost_of_missing_runs(study: Study, preset: str, folder: Path) -> str:
+    from experiments.running.cost import describe_cost
+
+    planned = [run.config for run in study.planned_runs(preset)]
+    return describe_cost(config for config, run in zip(planned, find_runs(planned, [folder]), strict=True) if not run)
+
+
+@contextmanager
+def adding_training_time(study: Study, folder: Path, preset: str = "") -> Iterator[None]:
+    """Add the time of the missing runs to an error that ends with their command, as a comment of the shell."""
+    try:
+        yield
+    except MissingRuns as error:
+        if study.seeds and (preset := preset or study.load(folder).preset) in study.seeds:
+            if cost := _cost_of_missing_runs(study, preset, folder):
+                raise MissingRuns(f"{error}  # {cost}") from None
+        raise
+
+
+def training_hint_for(study: Study, results: Results, subject: str = "") -> str:
+    """Return ``training_hint`` for the runs that a study's results lack."""
     missing = [row.config.but(seed=seed) for row, seed in distinct_runs(results.rows) if seed not in row.runs]
     data = ["--data", "DIR"] if any(config.dataset != "digits" for config in missing) else []
     command = call(study.name, "--preset", results.preset, *data, results=results.folder)
-    print(training_hint(missing, results.preset, command, subject=f"{study.output} {state}."), file=sys.stderr)
+    return training_hint(missing, results.preset, command, subject=subject)
+
+
+def warn_of_missing_runs(study: Study, results: Results, state: str = "is incomplete") -> None:
+    """Print the hint for a user's folder. Most of our full-size runs are missing, and only the captions say so."""
+    if results.num_missing and results.folder.resolve() != BUNDLED.resolve():
+        print(training_hint_for(study, results, f"{study.output} {state}."), file=sys.stderr)
 
 
 def warn_of_incomplete_table(name: str, folder: Path) -> None:

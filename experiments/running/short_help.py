@@ -11,7 +11,7 @@ USAGE = "%(prog)s [OPTION ...]"
 MAIN_OPTIONS = {
     "--show": "",
     "--list": "",
-    "--preset": "size of the runs: smoke takes seconds, cpu and mid are scaled down, and paper is the full size",
+    "--preset": "size of the runs: smoke takes seconds, paper is the full size, and the others lie between",
     "--data": "folder that holds the data sets (default: $ALDSGD_DATA, else ./data)",
     "--download": "",
     "--results": "",

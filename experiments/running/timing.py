@@ -12,7 +12,7 @@ import torch
 from aldsgd.data.catalogue import DATASETS, IMAGE_SETS
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers.precision import prepare_device
 from experiments.running import estimate
@@ -47,9 +47,8 @@ def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Executio
         config, placed = job.config, placement.of(job.config)
         threads = estimate.threads_of(placed)
         alone = replace(placed, device=device, jobs=1, processes=1, threads=threads)
-        print(
-            f"Timing {config.model} ({config.dataset}, {config.precision}) on {gpu or 'the CPU'}:", end=" ", flush=True
-        )
+        hardware = gpu or amount(min(threads, estimate.cores()), "CPU core")
+        print(f"Timing {config.model} ({config.dataset}, {config.precision}) on {hardware}:", end=" ", flush=True)
         torch.set_num_threads(threads)
         gc.collect()  # the parts of the previous trainer refer to each other, and would keep its memory
         try:

@@ -14,11 +14,10 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
-from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
 from baselines.discovery import variant_of
 from experiments.report.captions import listed, span
-from experiments.report.missing import warn_of_missing_runs
+from experiments.report.missing import training_hint_for, warn_of_missing_runs
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.main_result import CONTROL
@@ -40,9 +39,11 @@ SHORT_TITLES = {
     EQUAL_TERMS_ONE_GRAPH: "Equal,\nno rotation",
 }
 METHOD = "AL-DSGD adds to its base algorithm a pull toward two neighbours, the leaders."
-#: Rows that differ from another row only in their graphs. They keep the method's colour.
+#: The control has a colour of its own, because it is drawn beside two other rows of D-PSGD, which are blue.
+CONTROL_COLOR = "#DDAA33"
+#: Rows that differ from another row only in their graphs.
 _OTHER_GRAPHS: dict[str, dict[str, Any]] = {
-    CONTROL: {"marker": "s", "linestyle": "-"},
+    CONTROL: {"color": CONTROL_COLOR, "marker": "s", "linestyle": "-"},
     TWO_GRAPHS: {"marker": "o", "linestyle": "-."},
 }
 #: The look of each method in the figure that is being drawn.
@@ -95,8 +96,8 @@ class PaperFigure:
         study = load_study(self.study)
         recorded = study.load(results, preset or None)
         if not recorded.recorded_share:
-            command = call(self.study, "--data", "DIR", results=results)
-            raise MissingRuns(f"no run of {study.output} is recorded in {results}: train them with {command}")
+            hint = training_hint_for(study, recorded)
+            raise MissingRuns(" ".join(f"no run of {study.output} is recorded in {results}. {hint}".split()))
         warn_of_missing_runs(study, recorded)
         return self.save(recorded, Path(out) / ".".join(filter(None, (study.output, preset))), width)
 
@@ -107,7 +108,7 @@ class PaperFigure:
 
 
 def look_of(row: Row) -> style.Look:
-    """Return the look of a row's method. The number of graphs does not change its colour."""
+    """Return the look of a row's method, which only the rows of ``_OTHER_GRAPHS`` change."""
     variant = variant_of(_method_record(row))
     look = (_LOOKS.get() or {}).get(variant) or style.look(variant)
     return look._replace(**_OTHER_GRAPHS.get(row.label, {}))
@@ -250,13 +251,18 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
     style.key(figure, [handles[label] for label in labels], columns=4 if len(labels) < 5 else 3, handlelength=3)
 
 
-def add_caption(figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = ()) -> None:
-    """Set the caption that is written beside the figure. ``rows`` are those that it draws, if not all."""
+def add_caption(
+    figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = (), intervals: str = "bars"
+) -> None:
+    """Set the caption that is written beside the figure.
+
+    ``rows`` are those that it draws, if not all, and ``intervals`` says what shows their intervals.
+    """
     drawn = replace(results, rows=rows or results.rows).without_missing_rows()
     counts = [len(row.runs) for row in drawn.rows]
     seeds = "Each method was run once."
     if max(counts) > 1:
-        seeds = f"Values are means over {span(counts)} seeds, and bars and bands are 95 % intervals."
+        seeds = f"Values are means over {span(counts)} seeds, and {intervals} give 95 % intervals."
     setting, config = wording.setting(drawn), drawn.rows[0].config
     if config.graph.startswith("paper:"):  # the authors' percentages mean nothing outside their paper
         level = wording.level_name(config)

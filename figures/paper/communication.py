@@ -103,7 +103,7 @@ def plot(results: Results) -> Figure:
     )
     steps = _SCHEDULE if reference.config.lr_drops else ""
     note = target_note(reference) + lost_target_note(results, target)
-    add_caption(figure, results, subject, steps, note, explain_comparisons(results))
+    add_caption(figure, results, subject, steps, note, explain_comparisons(results), intervals="bands")
     return finish_panels(figure)
 
 

@@ -115,7 +115,7 @@ def plot(results: Results) -> Figure:
         f"{places[2]}."
     )
     drops = "The learning rate drops at the dotted lines." if results.rows[0].config.lr_drops else ""
-    add_caption(figure, results, subject, drops, explain_comparisons(results), curve_note(results))
+    add_caption(figure, results, subject, drops, explain_comparisons(results), curve_note(results), intervals="bands")
     finish_panels(figure)
     if len(groups) == 1:
         _write_last_values(by_group[0, 2], groups[0], left_out)

@@ -18,7 +18,8 @@ from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.paper import wording
-from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
+from experiments.report.paper.convergence import Curve, curve_note, late_epochs, worst_accuracy
+from experiments.report.paper.dips import describe_dip
 from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_rows
 from experiments.report.paper.main_seeds import pooled
 from experiments.report.paper.workers import one_worker
@@ -141,14 +142,6 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequen
     axes.set(title="Final accuracy", ylabel=ACCURACY)
 
 
-def late_epochs(row: Row) -> list[int]:
-    """Return the epochs after the first drop of the learning rate, or all if those make no curve."""
-    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
-    first_drop = min((epoch for epoch, _ in row.config.lr_drops), default=0)
-    late = [epoch for epoch in epochs if epoch > first_drop]
-    return late if len(late) > 2 else epochs
-
-
 def plot_worst_worker(axes: Axes, row: Row) -> None:
     """Draw the lowest accuracy at each late epoch. The source data also has the workers that it is taken from."""
     epochs = late_epochs(row)
@@ -218,17 +211,20 @@ def plot(results: Results) -> Figure:
         f"baseline, in percentage points. ({right}) The worst worker's accuracy from epoch "
         f"{late_epochs(rows[0])[0]} on."
     )
+    dips = [describe_dip(results, row) for row in rows]
     if with_graphs:
         definitions = [DEFINITIONS[row.label] for row in rows if row.label in DEFINITIONS]
-        sentences = [describe_graphs(rows, marked), accuracies, METHOD, *definitions, wording.CONJECTURE]
+        sentences = [describe_graphs(rows, marked), accuracies, *dips, METHOD, *definitions, wording.CONJECTURE]
     else:
-        sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]
+        sentences = [accuracies, *dips, explain_comparisons(replace(results, rows=rows))]
     if len({len(row.runs) for row in rows}) > 1:
         counts = listed(f"{len(row.runs)} for {wording.name_of(row)}" for row in rows)
         sentences.append(f"The numbers of seeds are {counts}. A gain uses the seeds that both runs have.")
     if any(len(row.runs) == 2 for row in rows):
         sentences.append("With two seeds, only the gains have intervals.")
-    add_caption(figure, results, " ".join(filter(None, sentences)), curve_note(results), rows=rows)
+    intervals = "bars and ±" if any(map(_has_bars, rows)) else "the values after ±"
+    subject = " ".join(filter(None, sentences))
+    add_caption(figure, results, subject, curve_note(results), rows=rows, intervals=intervals)
     return finish_panels(figure)
 
 

@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[2]
 TYPICAL = {"al_dsgd": (92.8, 93.2), "control": (92.6, 93.1), "baseline": (87.0, 91.0)}
 SHOWN = "AL-DSGD on authors' D-PSGD"
 WAITING, RECONNECTING = "No verdict yet", "From reconnecting the workers"
-EXCLUDED, NOT_EXCLUDED = "An effect of one point is excluded", "An effect of one point is not excluded"
+EXCLUDED, NOT_EXCLUDED = "A gain of one point or more is excluded", "A gain of one point or more is not excluded"
 
 
 def record(root, seed, *, names=tuple(TYPICAL), device="a GPU", **changed):
@@ -98,7 +98,7 @@ def test_further_seeds_on_a_cpu_say_nothing_about_the_gpu_and_are_pooled(tmp_pat
     assert str(paper_tables.table("main_headline", tmp_path).cell("AL-DSGD", "seeds")) == "2"
 
 
-@pytest.mark.parametrize(("seeds", "words"), [(4, "need 5 seeds"), (5, "AL-DSGD is better")])
+@pytest.mark.parametrize(("seeds", "words"), [(4, "only with 5 seeds"), (5, "AL-DSGD is better")])
 def test_better_needs_five_seeds(tmp_path, seeds, words):
     for seed in range(seeds):
         record(tmp_path, seed, control=(92.6 + seed / 100, 93.1))
@@ -139,7 +139,7 @@ def test_the_table_comes_first_and_each_question_has_one_answer_from_all_seeds(t
     options = ("--preset", "paper", "--show", "--results", tmp_path)
     out, details = (run_study(main_result, *options, *more).out for more in ([], ["--details"]))
     questions = re.findall(r"^([A-Z][^.?|\n]+\?) (\w+)", out, re.MULTILINE)
-    assert [first for _, first in questions] == ["Yes", "From", "An", "No"] and len(dict(questions)) == 4
+    assert [first for _, first in questions] == ["Yes", "From", "A", "No"] and len(dict(questions)) == 4
     assert out.rindex("\n|") < out.index(questions[0][0])
     gain = f"+5.40 ± {half_width([4.2, 5.8, 6.2]):.2f}"
     assert out.count(gain) == 2 and "do not all agree" in out and "+4.20" not in out

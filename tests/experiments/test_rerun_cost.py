@@ -8,15 +8,17 @@ from pathlib import Path
 
 import pytest
 
+from aldsgd.records.listings import MissingRuns, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
-from experiments import main_result, paper_grid
+from experiments import main_result, paper_grid, quickstart
 from experiments.report.named import table
 from experiments.running import estimate, timing
 from experiments.running.cost import ONE_GPU, describe_cost, format_costs, jobs_of
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.options import Execution
 from experiments.shared.scales import CPU_CIFAR10, MID, PAPER_CIFAR10, SMOKE
+from figures.paper import main_result as main_figure
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import NAME, pretended
@@ -124,6 +126,23 @@ def test_the_table_of_the_guide_agrees_with_the_list_of_the_grid():
     assert re.search(rf"total +{len(missing)} +{re.escape(roughly(hours * HOUR))}", listed)
 
 
+@pytest.mark.long
+def test_the_cheapest_rerun_of_the_guide_is_that_of_its_command():
+    listed = call(paper_grid, "--list", "--device", "cuda", "--dataset", "cifar10", "--seeds", "0").out
+    guide, row = table("rerun_cost", RESULTS), "all six, CIFAR-10, seed 0"
+    seconds = guide.cell(row, "hours for the missing runs").value * HOUR
+    assert re.search(rf"total +{guide.cell(row, 'missing')} +{re.escape(roughly(seconds))}", listed)
+
+
+def test_an_error_for_missing_runs_gives_their_time(tmp_path):
+    with pytest.raises(MissingRuns, match=r"hours on one NVIDIA H200.* --preset paper --data DIR --results "):
+        main_figure.draw(tmp_path, tmp_path, preset="paper")
+    write_experiment(tmp_path, "other", "smoke", [("D-PSGD", 0, SMOKE.record())])
+    cost = describe_cost(run.config for run in quickstart.STUDY.planned_runs("cpu"))
+    with pytest.raises(MissingRuns, match=f"make it with .*quickstart.*  # {re.escape(cost)}$"):
+        table("quickstart", tmp_path)
+
+
 @pytest.fixture
 def slow_machine(monkeypatch):
     """Let the real steps and evaluations count as 0.5 s a step and 1 ms a sample, and the first ones as much longer."""
@@ -153,7 +172,7 @@ def test_measured_times_replace_the_estimate_for_each_precision(slow_machine, tm
     seconds = 0.3 + 20 * 391 * 0.5 + 9 * (19 * 2000 + 3 * 10_000) * 0.001
     assert [factor * run_seconds(config, execution) for factor in factors.values()] == pytest.approx([seconds] * 2)
     printed = capsys.readouterr().out
-    assert printed.count("500.0 ms per step") == 2 and "logistic (cifar10, float64) on the CPU" in printed
+    assert printed.count("500.0 ms per step") == 2 and "logistic (cifar10, float64) on 1 CPU core" in printed
 
 
 @pytest.mark.long

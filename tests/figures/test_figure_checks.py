@@ -18,6 +18,7 @@ from experiments.report.selections import select
 from figures import compare, style
 from figures.all import SEARCHES, draw, wanted_figures
 from figures.looks import look
+from figures.paper.common import CONTROL_COLOR
 from figures.theory import common as theory_common
 from tests.experiments.test_tables import network_row, record
 
@@ -234,7 +235,9 @@ def test_a_method_has_its_colour_everywhere(drawn):
         for legend in [legend for part in (fig, *fig.subfigs) for legend in part.legends]:
             for handle, text in zip(legend.legend_handles, legend.get_texts(), strict=True):
                 label = text.get_text().partition(" (")[0] if key[0].startswith(("theory", "main")) else text.get_text()
-                if label in known and handle.get_color() != "0.3":  # grey: a style of lines, whatever their colour
+                if text.get_text() == "authors' D-PSGD (control)":
+                    assert handle.get_color() == CONTROL_COLOR, key
+                elif label in known and handle.get_color() != "0.3":  # grey: a style of lines, whatever their colour
                     counted += 1
                     assert matplotlib.colors.to_hex(handle.get_color()) == known[label], key
     assert counted > 60

@@ -35,6 +35,14 @@ def common_epochs(runs: Sequence[Run], curve: Curve) -> list[int]:
     return sorted(set.intersection(*epochs)) if epochs else []
 
 
+def late_epochs(row: Row) -> list[int]:
+    """Return the epochs after the first drop of the learning rate, or all if those make no curve."""
+    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
+    first_drop = min((epoch for epoch, _ in row.config.lr_drops), default=0)
+    late = [epoch for epoch in epochs if epoch > first_drop]
+    return late if len(late) > 2 else epochs
+
+
 def curve_note(results: Results) -> str:
     """Return the sentence on the test images of the curves, if they are not those of the final evaluation."""
     config = results.rows[0].config

@@ -65,11 +65,11 @@ def judge_leaders(seeds: MainSeeds) -> Verdict:
         raise MissingRuns(_WAITING)
     is_excluded = exceeds(LEADER_EFFECT, effect.high)
     if effect.n < MIN_PAIRS:
-        comparison = f'"Better" and "worse" need {MIN_PAIRS} seeds.'
+        comparison = f"A smaller effect is possible; we call a method better or worse only with {MIN_PAIRS} seeds."
     else:
         comparison = f"AL-DSGD is {verdict(effect) or 'neither better nor worse'}."
     return Verdict(
-        f"An effect of one point is {'excluded' if is_excluded else 'not excluded'}",
+        f"A gain of one point or more is {'excluded' if is_excluded else 'not excluded'}",
         f"Over {effect.n} seeds, AL-DSGD minus the control is {wording.signed(effect)} points for the worst worker "
         f"(predicted: -0.4 to +0.4). {comparison}",
     )

@@ -11,14 +11,16 @@ from experiments.study.lookup import find_runs
 
 
 def rerun_cost_table(root: Path) -> Table:
-    """Return a row for each of the paper's scripts and datasets, and one for all of them together."""
+    """Return a row for each of the paper's scripts and datasets, and two for all of them together."""
     parts: dict[str, list[RunConfig]] = {}
     for study in paper_studies():
         datasets = by_dataset([run.config for run in study.planned_runs("paper")])
         for dataset, configs in datasets.items():
             parts[f"{study.name}, {dataset}" if len(datasets) > 1 else study.name] = configs
     jobs = jobs_of((config for configs in parts.values() for config in configs), ONE_GPU)
-    parts["all six"] = every = [job.config for job in jobs]
+    every = [job.config for job in jobs]
+    parts["all six, CIFAR-10, seed 0"] = [each for each in every if each.dataset == "cifar10" and each.seed == 0]
+    parts["all six"] = every
     cost = cost_on(jobs, ONE_GPU)
     recorded = {config.key for config, run in zip(every, find_runs(every, [root]), strict=True) if run}
     rows = []
