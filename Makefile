@@ -27,11 +27,14 @@ DATA_OR_DEFAULT = $(if $(value DATA),$(call quoted,DATA),"$${ALDSGD_DATA:-data}"
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
 THEORY_FIGURES := $(filter-out __init__ common,$(basename $(notdir $(wildcard figures/theory/*.py))))
 
-.PHONY: quickstart paper experiments theory figures tables api test test-all lint format clean
+.PHONY: quickstart install paper experiments theory figures tables api test test-all lint format clean
 
 quickstart: $(VENV)/installed
 	@$(BIN)/python -m experiments.quickstart --preset cpu --results my_results --out my_results
 	@echo "      (after: source $(BIN)/activate)"
+
+install: $(VENV)/installed
+	@echo "Next: source $(BIN)/activate"
 
 # One page with the paper's six experiments, from the CSV logs. With RESULTS, it shows your own runs instead.
 paper: $(VENV)/installed
