@@ -91,12 +91,16 @@ class Passes:
         now = [part if part is None else part.index_select(1, position).squeeze(1) for part in plan]
         return batch_of(self.data, self.workers.dtype, *now)
 
+    @cached_property
+    def _steps_together(self) -> int:
+        numbers = len(self.losses) * self.samples.batches.batch * self.data.train_inputs[0].numel()
+        return 1 if self.position.is_cuda else GATHERED // numbers
+
     def _take_batch(self) -> tuple[Tensor, Tensor]:
         """Return the next mini-batches. Each is handed out once, since a model may change it in place."""
-        if self.position.is_cuda:
+        if (count := self._steps_together) < 2:
             return self.fetch(self.plan, self.position)
         if (position := int(self.position)) not in self._gathered:
-            count = max(1, GATHERED // (self.plan.index[:, 0].numel() * self.data.train_inputs[0].numel()))
             first = position - position % count  # so that a resumed run finds its inputs aligned alike
             plan = self.plan.each(lambda part: part[:, first : first + count].transpose(0, 1))
             self._gathered = dict(enumerate(zip(*batch_of(self.data, self.workers.dtype, *plan), strict=True), first))
