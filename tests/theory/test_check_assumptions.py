@@ -197,7 +197,7 @@ def compare(checks, reference):
         for drift, noise in sums
         if 4 * lr * drift <= 1 + 1e-9
     ]
-    if rho < 1 - 1e-9 and 4 * lr * math.sqrt(rho) <= (slack := 1 - math.sqrt(rho)):
+    if rho < 1 - 1e-9 and 4 * lr * math.sqrt(rho) <= (slack := 1 - math.sqrt(rho)) + 1e-9:
         distances.append(rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2)))
     bound = 2 / (lr * 4096) + lr / n + min(distances)
     assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
