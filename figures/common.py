@@ -1,18 +1,16 @@
-"""What the figures of the experiments share: their runs, panels of categories with intervals, and the command line."""
+"""What the figures of the experiments share: their runs and the command line."""
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import Interval
 from experiments.report.captions import brief
 from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
@@ -51,16 +49,6 @@ def title(runs: Results) -> str:
     seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else "mean and 95\xa0% interval"
     smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
     return f"{style.verbatim(said)}{smoke}: {seeds}\n{describe_missing(runs.rows)}".rstrip()
-
-
-def categories(axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[Interval | None]], value: str) -> None:
-    """Draw the methods side by side at each category, in percent. ``value`` is the label of the vertical axis."""
-    shifts = np.linspace(-0.3, 0.3, len(series)) if len(series) > 1 else np.zeros(len(series))
-    for shift, (label, intervals) in zip(shifts, series.items(), strict=True):
-        look = style.look(label)._replace(linestyle="none")
-        axes.errorbar(np.arange(len(names)) + shift, *style.ends(intervals), **look._asdict(), elinewidth=1)
-    axes.set_xticks(range(len(names)), list(map(style.verbatim, names)))
-    axes.set(ylabel=value, xlim=(-0.5, len(names) - 0.5))
 
 
 def beyond(axes: Axes, place: float, text: str, color: str) -> None:

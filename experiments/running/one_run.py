@@ -87,8 +87,8 @@ def check(config: RunConfig, execution: Execution) -> None:
     checked(algorithm)
     distrust.checked(algorithm, settings)
     Samples(algorithm, data, settings)
-    if config.in_virtual_time:
-        ComputeTimes(config.settings().clock, config.workers, config.seed, 1, config.compute_seconds)
+    if (clock := config.settings().clock) is not None:
+        ComputeTimes(clock, config.workers, config.seed, 1, config.compute_seconds)
 
 
 def prepare(config: RunConfig, execution: Execution, world: World | None = None) -> Trainer:

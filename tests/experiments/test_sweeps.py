@@ -186,7 +186,8 @@ def test_the_authors_order_goes_only_to_runs_that_rotate_graphs():
 
 def test_without_the_default_runs_their_command_is_printed(tmp_path):
     record(tmp_path, [0.52, 0.74], momentum=0.9)
-    command = show(tmp_path, "--momentum", 0.9).splitlines()[-1]
+    *_, command, cost = show(tmp_path, "--momentum", 0.9).splitlines()
+    assert cost.startswith("Training takes about")
     assert "experiments.final_accuracy --preset cpu" in command and "--momentum" not in command
     assert not list(tmp_path.glob("*_effect*"))
 

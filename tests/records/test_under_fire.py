@@ -13,6 +13,7 @@ import time
 from pathlib import Path
 
 import pytest
+import torch
 from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
@@ -25,7 +26,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.resuming.checkpoint import Checkpoints
-from aldsgd.workers.saved_models import load_model
+from aldsgd.workers.saved_models import load_model, save_state
 from experiments import run
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
@@ -352,6 +353,7 @@ def test_no_path_of_a_stranger_leads_out_of_the_folder(tmp_path):
 def test_loading_a_strangers_models_runs_no_code(tmp_path):
     about = {"shape": [1], "outputs": 2, "model": "os:getcwd", "task": "classification", "vocabulary": None}
     (tmp_path / "model.json").write_text(json.dumps(about))
+    save_state(tmp_path / "averaged.safetensors", {"weight": torch.zeros(1)})
     with pytest.raises(ConfigError, match="unknown model 'os:getcwd'"):
         load_model(tmp_path)
 

@@ -58,6 +58,7 @@ def streams_of_a_run(n: int, seed: int) -> list[tuple]:
         *(("torch", seed, i, t) for i in workers for t in range(STEPS)),
         *(("method", seed, rank, epoch) for rank in workers for epoch in range(EPOCHS)),
         ("own method", seed),
+        *(("own leaders", seed, leader, t) for leader in range(2) for t in range(STEPS)),
         ("self-check", seed),
         ("own data", FIXED_SEED),
         ("statistics", FIXED_SEED),
