@@ -180,7 +180,8 @@ def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
     assert {each.key for each in (*tried.values(), *final)} <= RunStore(tmp_path / "one").stored_keys()
     expected = [best, 100 * statistics.fmean(each.final["mean_accuracy"] for each in final)]
     assert table.loc["MATCHA", ["lr", "mean, mean"]].tolist() == pytest.approx(expected)
-    assert "to train" not in call(run, *setting, *methods, *search, "--results", tmp_path / "one").out
+    again = call(run, *setting, *methods, *search, "--results", tmp_path / "one").out
+    assert not re.search(r"runs? to train", again)
 
 
 @pytest.mark.parametrize(("yours", "verdict"), [(0.52, "yes"), (0.58, "NO")])

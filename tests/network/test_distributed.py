@@ -383,7 +383,7 @@ def test_combine_while_adapt_is_under_way_during_the_gradient():
 
     data, config = load("digits").subset(256, 100), METHODS["dpsgd_cwa"]
     build = config.build(data)
-    trainer = Trainer(config.algorithm(2), build, data, config.settings(), network=Watched(8))
+    trainer = Trainer(config.algorithm(2), build, data, config.settings(engine="loop"), network=Watched(8))
     compute = trainer.workers.compute_gradients
     trainer.workers.compute_gradients = lambda *arguments: calls.append("gradient") or compute(*arguments)
     trainer.train_epoch(0)

@@ -55,6 +55,9 @@ class Fixed(Passes):
     def fetch(self, plan, position) -> tuple[Tensor, Tensor]:
         return self.images, self.labels
 
+    def _take_batch(self) -> tuple[Tensor, Tensor]:
+        return self.images, self.labels
+
 
 class Steps(Stepper):
     """Training steps of a method as a trainer takes them, on fixed batches in place of data.
