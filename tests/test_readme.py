@@ -172,12 +172,12 @@ def commands(page: str) -> set[tuple[str, str]]:
 
 
 @cache
-def options_of(script: str) -> set[str]:
-    """The options that a script explains."""
+def options_of(script: str, *arguments: str) -> set[str]:
+    """The options that a script explains. The checker adds those of the method among the arguments."""
     place = ROOT / (script if script.endswith(".py") else script.replace(".", "/"))
     file = place / "__main__.py" if place.is_dir() else place.with_suffix(".py")
     out = io.StringIO()
-    words = [script, "--help", "all"]
+    words = [script, *arguments, "--help", "all"]
     with patch.object(sys, "argv", words), redirect_stdout(out), pytest.raises(SystemExit):
         runpy.run_path(str(file), run_name="__main__")
     spellings = re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)", out.getvalue(), re.MULTILINE)
@@ -192,7 +192,8 @@ def test_every_option_that_a_help_text_names_exists():
         for script, words in commands(page):
             if (ROOT / script).exists() or "." in script.removesuffix(".py"):
                 named = {word.partition("=")[0].rstrip(".,;)") for word in words.split() if word.startswith("--")}
-                assert named <= options_of(script), (path, script, named - options_of(script))
+                method = re.findall(r"(--method) (\w+) --", words) if script.endswith("check_assumptions") else []
+                assert named - options_of(script, *(method[0] if method else ())) == set(), (path, script)
                 called, asked = called | {script}, asked + len(named)
     assert called >= {"experiments.tools.bench", "experiments.paper_grid"} and asked > 30
 

@@ -11,7 +11,7 @@ from aldsgd.support.errors import amount
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from experiments.running.wrapping import wrapped
-from experiments.study.catalogue import BUNDLED, paper_studies, studies_of
+from experiments.study.catalogue import BUNDLED, paper_studies, study_named
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import find_runs
@@ -65,9 +65,9 @@ def warn_of_missing_runs(study: Study, results: Results, state: str = "is incomp
 def warn_of_incomplete_table(name: str, folder: Path) -> None:
     """Do the same for the table NAME or NAME.PRESET, if a study plans its runs."""
     output, _, preset = name.partition(".")
-    for study in studies_of(output):
-        if study.output == output and not isinstance(study, ListedStudy):
-            warn_of_missing_runs(study, study.load(folder, preset or None))
+    study = study_named(output)
+    if study.output == output and not isinstance(study, ListedStudy):
+        warn_of_missing_runs(study, study.load(folder, preset or None))
 
 
 def warn_of_begun_studies(shown: Sequence[Study], folder: Path) -> None:
