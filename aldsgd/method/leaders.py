@@ -35,6 +35,11 @@ def _has_parameter_t(function: Callable[..., Any]) -> bool:
     return "t" in signature(function).parameters
 
 
+def _are_known_to_be_finite(losses: "Tensor") -> bool:
+    """On a GPU, looking at the losses would stop the host."""
+    return not losses.is_cuda and math.isfinite(losses.sum().item())
+
+
 @dataclass(frozen=True)
 class Leaders:
     """The built-in choices of both leaders. They run on the workers' device, so that a CUDA graph can hold them."""
@@ -44,7 +49,7 @@ class Leaders:
 
     def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
         """Return S_N and S_tau (E,), given the losses (E,) and the weights W (E,) of the base algorithm."""
-        if losses.is_cuda or not math.isfinite(losses.sum().item()):
+        if not _are_known_to_be_finite(losses):
             table = hood.table(losses, W, candidates)
             return hood.flatten(self.by_loss(table)), hood.flatten(self.by_degree(table))
         # While all losses are finite, the candidates and the leaders by degree are the same at every step.

@@ -151,8 +151,10 @@ def test_the_watch_for_host_data_can_fail():
 
 @pytest.mark.parametrize(("name", "engine"), each_algorithm_with("streams", "stacked"))
 def test_a_step_takes_nothing_from_the_host_and_reads_nothing_back(name, engine, monkeypatch):
-    monkeypatch.setattr(nonfinite, "waits", lambda tensor: True)  # as on a GPU
-    monkeypatch.setattr("aldsgd.training.gradients.GATHERED", 0)  # likewise
+    # As on a GPU:
+    monkeypatch.setattr(nonfinite, "waits", lambda tensor: True)
+    monkeypatch.setattr("aldsgd.training.gradients.GATHERED", 0)
+    monkeypatch.setattr("aldsgd.method.leaders._are_known_to_be_finite", lambda losses: False)
     data = Data.from_arrays(
         torch.randint(256, (320, 3, 8, 8), dtype=torch.uint8), torch.arange(320) % 10,
         torch.randint(256, (20, 3, 8, 8), dtype=torch.uint8), torch.arange(20) % 10,

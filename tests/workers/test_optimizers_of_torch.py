@@ -72,6 +72,8 @@ def test_wrapped_is_what_it_is_alone(info, method):
             except (RuntimeError, ValueError) as error:
                 assert sparse and not info.only_supports_sparse_grads, error  # a form for dense gradients
                 continue
-            torch.testing.assert_close(
-                moved(info, form.kwargs, sparse, method), expected, rtol=0, atol=0, equal_nan=True
-            )
+            actual = moved(info, form.kwargs, sparse, method)
+            if all(parameter.isfinite().all() for parameter in expected[0]):
+                torch.testing.assert_close(actual, expected, rtol=0, atol=0, equal_nan=True)
+            else:  # L-BFGS that maximises diverges, and a model with one such value becomes NaN as a whole
+                assert not all(parameter.isfinite().all() for parameter in actual[0])
