@@ -92,8 +92,10 @@ NAMES = [f"Variant{index}" for index in range(len(CONSTRUCTORS))]
 def source_of_variants(seed=0):
     """Combine the entries at random, such that each is in at least one variant."""
     draws = random.Random(seed)
-    columns = [[*entries, *draws.choices(entries, k=len(NAMES) - len(entries))] for entries in
-               (CONSTRUCTORS, LEADERS, SCHEDULES, UPDATES)]  # fmt: skip
+    columns = [
+        [*entries, *draws.choices(entries, k=len(NAMES) - len(entries))]
+        for entries in (CONSTRUCTORS, LEADERS, SCHEDULES, UPDATES)
+    ]
     rows = zip(*(draws.sample(column, len(column)) for column in columns), strict=True)
     return MODULE + "".join(
         TEMPLATE.format(*(entry.format(x=round(draws.uniform(0.1, 0.4), 3)) for entry in row), index=index)
