@@ -36,6 +36,7 @@ from aldsgd.training.resuming import checkpoint
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.resuming.restoring import newest_snapshot
 from experiments import convergence, quickstart, run
+from experiments.report.headings import shown_label
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.studies import run_study
@@ -113,7 +114,7 @@ def test_a_store_opens_whole(commit):
     for label, _, each in listed:
         assert each.config == json.loads(json.dumps(today[label]))
         shown = [f"{100 * each.final[f'{which}_accuracy']:.2f}" for which in ("worst", "mean", "averaged")]
-        assert any(label in line and all(cell in line for cell in shown) for line in table.splitlines())
+        assert any(shown_label(label) in line and all(cell in line for cell in shown) for line in table.splitlines())
     assert len(listed) == of_quickstart
 
 
