@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from aldsgd.support.cache import cache_dir, flush, replace_file
+from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError, package, writing
 
 if TYPE_CHECKING:
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 FORMAT = 1
 #: Columns of whole numbers.
 WHOLE = ("epoch", "step", "worker")
+#: How the columns begin that hold the evaluation of one model, under the run's BatchNorm policy or a further one.
+_OF_ONE_MODEL = ("test_", *(f"{policy}_test_" for policy in POLICIES))
 #: The first line of the file that Git leaves in place of one that Git LFS has not downloaded.
 LFS_POINTER = "version https://git-lfs.github.com/spec/"
 #: The subfolder of a results folder that keeps damaged files after they were replaced.
@@ -163,7 +166,7 @@ class Run:
     def network(self) -> "pd.DataFrame":
         """Rows of the whole network, one per epoch, without the columns that only workers have."""
         rows = np.isnan(self._cells["worker"])
-        return self._frame(rows, lambda name: name != "worker" and not name.startswith(self._tested))
+        return self._frame(rows, lambda name: name != "worker" and not name.startswith(_OF_ONE_MODEL))
 
     @cached_property
     def curve(self) -> "pd.DataFrame":
@@ -205,7 +208,7 @@ class Run:
     def workers(self) -> "pd.DataFrame":
         """Rows of the single workers, one per epoch and worker, without the columns of the network."""
         rows = self._cells["worker"] < self.config.get("workers", math.inf)
-        return self._frame(rows, lambda name: name in (*WHOLE, "train_loss") or name.startswith(self._tested))
+        return self._frame(rows, lambda name: name in (*WHOLE, "train_loss") or name.startswith(_OF_ONE_MODEL))
 
     def ends(self, column: str) -> dict[int, float]:
         """Return worker -> its value in a column at the last epoch."""
@@ -222,8 +225,3 @@ class Run:
             if name in columns and not np.isnan(columns[name]).any():
                 columns[name] = columns[name].astype("int64")
         return package("pandas", "reading the rows of a run").DataFrame(columns)
-
-    @cached_property
-    def _tested(self) -> tuple[str, ...]:
-        """What columns begin with that hold the test of one model, under the run's own policy or a further one."""
-        return ("test_", *(f"{policy}_test_" for policy in self.config.get("also") or ()))

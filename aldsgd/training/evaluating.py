@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
 from copy import copy
+from dataclasses import replace
 from typing import Any
 
 import torch
@@ -24,7 +25,10 @@ def evaluate(trainer: Any, epoch: int, train_loss: Tensor) -> list[dict]:
     for i, loss in enumerate(train_loss.tolist()):
         rows[i]["train_loss"] = loss if has_loss[i] else None
     rows[-1]["train_loss"] = train_loss[has_loss].mean().item() if has_loss.any() else None
-    evaluators = trainer.evaluators if epoch == trainer.settings.epochs else {"": trainer.interim}
+    evaluators = {"": trainer.interim}  # by the prefix of their columns
+    if epoch == trainer.settings.epochs or trainer.settings.interim_images is None:
+        further = {f"{policy}_": replace(trainer.evaluator, policy=policy) for policy in trainer.also}
+        evaluators = {"": trainer.evaluator, **further}
     with workers.path.threads():
         for prefix, evaluator in evaluators.items():
             _add_metrics(trainer, evaluator, prefix, rows, stats, mean, centres)
@@ -77,4 +81,4 @@ def averaged_state(trainer: Any) -> dict[str, Tensor] | None:
     trainer.workers.check_trained()
     stats = mean_statistics(trainer.workers.modules, trainer.network)
     mean = trainer.network.mean_row(trainer.workers.parameters)
-    return trainer.evaluators[""].averaged_state(trainer.workers, mean, stats) if trainer.network.rank == 0 else None
+    return trainer.evaluator.averaged_state(trainer.workers, mean, stats) if trainer.network.rank == 0 else None

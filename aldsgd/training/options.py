@@ -66,7 +66,7 @@ class TrainingOptions:
     )
     also: tuple[str, ...] = option(
         (),
-        "further choices of --batchnorm for the last evaluation, recorded in extra columns",
+        "further choices of --batchnorm for each evaluation on the whole test set, recorded in extra columns",
         choices.POLICIES,
     )
     personalised: bool = option(

@@ -120,6 +120,8 @@ class Trainer:
         #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
         self.earlier_sources: list[str] = []
         self.checkpointer: Checkpointer | None = None
+        #: The further BatchNorm policies. They do not affect training, so a caller may add some, also to a resumed run.
+        self.also = settings.also
         self._timed_since = 0.0, 0.0
 
     def load_samples(self, data: Data) -> None:
@@ -140,12 +142,8 @@ class Trainer:
         self.state, self.local = self.stepper.state, self.stepper.local
         if callable(settings.schedule):
             self.local.rehearse(settings.epochs * self.steps)
-        # One evaluator for each BatchNorm policy, by the prefix of its columns.
-        self.evaluators = {
-            prefix: Evaluator(self.data, self.task, policy, settings.bn_images, settings.augment)
-            for prefix, policy in {"": settings.batchnorm, **{f"{name}_": name for name in settings.also}}.items()
-        }
-        self.interim = replace(self.evaluators[""], data=self.samples.interim)
+        self.evaluator = Evaluator(self.data, self.task, settings.batchnorm, settings.bn_images, settings.augment)
+        self.interim = replace(self.evaluator, data=self.samples.interim)
 
     def with_settings(self, settings: Settings, network: LocalNetwork | None = None) -> "Trainer":
         """Return a new run of the same method, model and data."""

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from aldsgd.training.settings import Settings
 
 ROTATIONS = ("uniform", "released")
+PAPER_MODELS = ("resnet50_narrow", "wrn28_10_authors")
 
 
 @dataclass(frozen=True)
@@ -212,6 +213,16 @@ class RunConfig(TrainingOptions, Recordable):
         own = [(name, getattr(chosen, name, 0)) for _, chosen in self.parts for name in ("start_epoch", "post_epoch")]
         away = [("faults", outage.start) for outage in Clock(faults=self.faults).parsed]
         return super().unreached | {k: epoch for k, epoch in sorted(own + away) if epoch >= max(self.epochs, 1)}
+
+    @property
+    def further_policies(self) -> tuple[str, ...]:
+        """The BatchNorm policies that are logged in extra columns.
+
+        The paper's networks always log "fresh", because a worker's own statistics lag behind its parameters and distort
+        its curve. That changes no other column, and so is no part of the key.
+        """
+        adds_fresh = self.model in PAPER_MODELS and "fresh" not in (self.batchnorm, *self.also)
+        return (*self.also, "fresh") if adds_fresh else self.also
 
     @property
     def in_virtual_time(self) -> bool:

@@ -127,7 +127,8 @@ def sample_counts(config: RunConfig) -> tuple[int, int]:
 def evaluated_samples(config: RunConfig, test: int) -> int:
     """Return the number of forward passes in all evaluations of a run with so many test samples."""
     interim = math.ceil(config.epochs / max(config.eval_every, 1)) - 1
-    samples = interim * min(config.interim_images or test, test) + (1 + len(config.also)) * test
+    whole = (1 + len(config.further_policies)) * test
+    samples = interim * (min(config.interim_images, test) if config.interim_images else whole) + whole
     return (config.workers + 1) * samples
 
 

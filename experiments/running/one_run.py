@@ -140,6 +140,7 @@ def train_run(
     with contextlib.ExitStack() as stack:
         world.together(lambda: stack.enter_context(without_trace(config, execution)))
         trainer = world.together(lambda: prepare(config, execution, world))
+        trainer.also = config.further_policies
         if execution.engine_reason:
             trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
         writer: RunWriter | None = None
@@ -148,7 +149,7 @@ def train_run(
             nonlocal writer
             # Another process may have completed the run in the meantime.
             with contextlib.suppress(AlreadyComplete):
-                columns = tuple(trainer.task.metrics), config.also, config.in_virtual_time
+                columns = tuple(trainer.task.metrics), config.further_policies, config.in_virtual_time
                 writer = stack.enter_context(store.writer(record, provenance, *columns))
             return "opened" if writer else ""
 

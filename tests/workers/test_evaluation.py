@@ -26,6 +26,9 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers, initial_model
 from baselines.allreduce import AllReduce
 from baselines.single import Single
+from experiments.running.one_run import train_run
+from experiments.running.options import Execution
+from experiments.shared.scales import PAPER_CIFAR10
 from tests.training.test_training import small_digits, with_batchnorm
 
 
@@ -311,9 +314,12 @@ def test_fresh_statistics_of_a_worker_are_those_of_the_averaged_model_that_it_al
         assert all(torch.equal(value, kept[name]) for name, value in module.state_dict().items())
 
 
-def test_further_policies_have_columns_of_their_own_at_the_last_test(tmp_path):
+@pytest.mark.parametrize(("interim_images", "epochs_with_columns"), [(None, {1, 2}), (50, {2})])
+def test_further_policies_have_columns_at_each_evaluation_on_the_whole_test_set(
+    tmp_path, interim_images, epochs_with_columns
+):
     data = load("digits").subset(400, 100)
-    options = dict(epochs=2, lr=0.05, augment=True)
+    options = dict(epochs=2, lr=0.05, augment=True, interim_images=interim_images)
     with_others = train(Single(3), with_batchnorm, data, also=("own", "fresh"), **options)
     single = {
         policy: train(Single(3), with_batchnorm, data, batchnorm=policy, **options) for policy in ("own", "fresh")
@@ -327,7 +333,7 @@ def test_further_policies_have_columns_of_their_own_at_the_last_test(tmp_path):
     for policy, result in single.items():
         for row, alone in zip(with_others.rows, result.rows, strict=True):
             own = {k.removeprefix(f"{policy}_"): v for k, v in row.items() if k.startswith(f"{policy}_")}
-            assert row["epoch"] == 2 or not own
+            assert bool(own) == (row["epoch"] in epochs_with_columns)
             assert own == ({k: alone[k] for k in own} if own else {})
     names = columns(("accuracy",), ("own", "fresh"))
     assert set(with_others.final) | {"worker"} <= set(names) and "fresh_test_loss" in names
@@ -338,7 +344,7 @@ def test_further_policies_have_columns_of_their_own_at_the_last_test(tmp_path):
     assert run.final["fresh_worst_accuracy"] == with_others.final["fresh_worst_accuracy"]
     assert run.metrics == ("accuracy",)
     assert "fresh_test_accuracy" in run.workers and "fresh_test_accuracy" not in run.network
-    assert run.workers["own_test_loss"].notna().sum() == 3  # of the last test alone
+    assert run.workers["own_test_loss"].notna().sum() == 3 * len(epochs_with_columns)
 
 
 @pytest.mark.parametrize("also", [("augmented",), ("own", "own"), ("plain",), "own"])
@@ -391,3 +397,15 @@ def test_a_subset_can_follow_from_a_seed():
         assert not torch.equal(chosen[a].test_inputs, chosen[b].test_inputs)
     assert torch.equal(data.subset(100, 50, 1).train_inputs, chosen[2].train_inputs)
     assert all(np.bincount(part.train_targets).tolist() == [10] * 10 for part in chosen)
+
+
+@pytest.mark.long
+def test_commands_log_fresh_statistics_for_the_papers_network_under_the_recorded_key(tmp_path):
+    recorded = PAPER_CIFAR10.but(graph="paper:100", method="dpsgd_released")
+    assert recorded.key == "808db88a413f"
+    short = PAPER_CIFAR10.but(dataset="digits", train_images=128, test_images=20, epochs=2, eval_every=1, lr=0.01)
+    run = train_run(RunStore(tmp_path), short, Execution(engine="loop"))
+    assert "also" not in run.config
+    assert np.isfinite(run.series("fresh_worst_accuracy")).tolist() == [True, True]
+    assert run.workers["fresh_test_loss"].notna().all()
+    assert (run.workers["fresh_test_loss"] != run.workers["test_loss"]).all()
