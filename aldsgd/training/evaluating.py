@@ -15,7 +15,7 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 def evaluate(trainer: Any, epoch: int, train_loss: Tensor) -> list[dict]:
     """Return the losses and metrics for ``Trainer.record``. Every process must call this, and rank 0 gets them all."""
     workers, network, n = trainer.workers, trainer.network, trainer.algorithm.n
-    stats = [] if workers.path.stateless else mean_statistics(workers.modules, network)
+    stats = [] if workers.active_engine.stateless else mean_statistics(workers.modules, network)
     mean, distance = network.mean_and_distance(workers.parameters)
     train_loss = network.gather(train_loss)
     centres = [network.bring(n + c, [trainer.stepper.tensors(n + c)["x"]])[0] for c in range(trainer.algorithm.centres)]
@@ -29,7 +29,7 @@ def evaluate(trainer: Any, epoch: int, train_loss: Tensor) -> list[dict]:
     if epoch == trainer.settings.epochs or trainer.settings.interim_images is None:
         further = {f"{policy}_": replace(trainer.evaluator, policy=policy) for policy in trainer.also}
         evaluators = {"": trainer.evaluator, **further}
-    with workers.path.threads():
+    with workers.active_engine.threads():
         for prefix, evaluator in evaluators.items():
             _add_metrics(trainer, evaluator, prefix, rows, stats, mean, centres)
     rows[-1]["consensus_distance"] = distance

@@ -56,7 +56,7 @@ class Passes:
     def begin(self, epoch: int, position: int = 0) -> None:
         """Begin to sum losses anew, at one of the steps of an epoch."""
         self.workers.check_trained()
-        self.workers.path.begin_epoch()
+        self.workers.active_engine.begin_epoch()
         for count in (self.total, self.taken, self.sound):
             count.zero_()
         if self.carried:

@@ -107,7 +107,7 @@ class Steps:
     def renew_graphs(self) -> None:
         """Drop the CUDA graphs of an earlier engine, and prepare those of the present one if it can be replayed."""
         self.graphs = None
-        if self.may_capture and self.workers.device.type == "cuda" and self.workers.path.replayable:
+        if self.may_capture and self.workers.device.type == "cuda" and self.workers.active_engine.replayable:
             self.graphs = StepGraphs(self)
 
     def finish(self, first: int, steps: int) -> Tensor:
@@ -230,7 +230,7 @@ class Stepper(Steps):
         """Begin an epoch, of whose mini-batches so many have been taken before."""
         set_same_start(self.algorithm, self.settings.start != "different")  # another run may share the method
         self.passes.begin(epoch, position)
-        if not self.workers.path.replayable:  # the engine has been replaced
+        if not self.workers.active_engine.replayable:  # the engine has been replaced
             self.graphs = None
         self.check_engine()
         if self.timer is not None:

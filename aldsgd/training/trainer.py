@@ -172,7 +172,7 @@ class Trainer:
             unfinished.restore(self.passes, self.network)
         self.stepper.resume_at = 0 if unfinished is None else unfinished.position
         self._timed_since = time.perf_counter(), self.network.seconds
-        with self.workers.path.threads():
+        with self.workers.active_engine.threads():
             losses = self.stepper.train(epoch, on_step)
         if epoch + 1 == self.settings.epochs:
             self.stepper.contact.examine(self.algorithm)
@@ -321,7 +321,7 @@ class Trainer:
         self.constants.drop_changed()
         average, about = averaged_state(self), describe(self.data, None)
         self.workers.part()
-        self.workers.path.release_memory()
+        self.workers.active_engine.release_memory()
         for module in self.workers.modules:
             in_units(module, about)
         return Result(rows, self.workers, self.build, average, about, trainer=self)

@@ -62,7 +62,7 @@ class Workers:
         loss draw from Python's or NumPy's random numbers as well. forgotten: names of what these change and no
         checkpoint keeps. fingerprint: of worker 0's initial model, 0 where all workers live here. dtype: of parameters
         and inputs. layout: in memory, of the inputs that a model gets.
-        engine, engine_reason: path taken, and why. path: the engine itself.
+        engine, engine_reason: the name of the engine, and why it was chosen. active_engine: the engine itself.
 
     Raises:
         ConfigError: what ``build`` gives is no model that can be trained, or not one of its own for each worker; an
@@ -128,11 +128,11 @@ class Workers:
         self.layout = torch.contiguous_format if self.device.type == "cuda" else torch.preserve_format
         if start == "mean":
             self.parameters.copy_(sum(self.initial(worker).double() for worker in range(n)) / n)
-        self.path = start_engine(self, self.engine)
+        self.active_engine = start_engine(self, self.engine)
 
     def __getstate__(self) -> dict[str, Any]:
         """All but the engine and what follows from the rest, to go to another process or to a file."""
-        made = ("path", "losses", "parameters", "gradients")
+        made = ("active_engine", "losses", "parameters", "gradients")
         kept = {name: value for name, value in vars(self).items() if name not in made}
         return kept | {"layout": str(self.layout).removeprefix("torch.")}  # which torch.save does not take
 
@@ -140,7 +140,7 @@ class Workers:
         vars(self).update(state | {"layout": getattr(torch, state["layout"])})
         self.losses, self.parameters = Losses(self.loss, len(self.hosted)), self.rows[: len(self.hosted)]
         self.gradients = torch.zeros_like(self.parameters)
-        self.path = start_engine(self, self.engine)
+        self.active_engine = start_engine(self, self.engine)
 
     def _check(self, first: nn.Module) -> None:
         """Raise ConfigError unless the models are like ``first``, that of worker 0, and each has tensors of its own."""
@@ -187,7 +187,7 @@ class Workers:
 
     def use_engine(self, name: str, reason: str) -> None:
         """Run all further passes with another engine; ``reason`` goes into the record of the run."""
-        self.path, self.engine, self.engine_reason = start_engine(self, name), name, reason
+        self.active_engine, self.engine, self.engine_reason = start_engine(self, name), name, reason
 
     def part(self) -> None:
         """Give each model tensors of its own again, as its user made them, and no gradients."""
@@ -221,8 +221,8 @@ class Workers:
         """
         with self.arithmetic.flags():
             if which is None:
-                return self.path.gradients(inputs, targets, step)
-            return self.path.some(inputs, targets, step, which)
+                return self.active_engine.gradients(inputs, targets, step)
+            return self.active_engine.some(inputs, targets, step, which)
 
     def decay(self, share: float) -> None:
         """Add weight decay to the gradients; what had none keeps none."""
@@ -234,7 +234,7 @@ class Workers:
     def compute_together(self, inputs: Tensor, targets: Tensor, steps: Sequence[int], which: Sequence[int]) -> Tensor:
         """The same of the hosted workers at the positions ``which``, in ascending order, each at a step of its own."""
         with self.arithmetic.flags():
-            return self.path.together(inputs, targets, steps, which)
+            return self.active_engine.together(inputs, targets, steps, which)
 
     def probe(self, inputs: Tensor, targets: Tensor, check: Callable[[Tensor, Tensor], None]) -> None:
         """Try the first model and the loss on the batch (b, ...) of one worker, and leave no trace but the knowledge of
@@ -365,10 +365,10 @@ class Workers:
             return tested(lambda: model(inputs.clone(memory_format=self.layout))).to(self.dtype)
 
     @torch.no_grad()
-    def outputs(self, inputs: Tensor, path: Loop | None = None) -> Tensor:
-        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by the engine or another ``path``."""
+    def outputs(self, inputs: Tensor, engine: Loop | None = None) -> Tensor:
+        """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by default with the active engine."""
         with self.arithmetic.flags(), self.arithmetic.forward():
-            return (path or self.path).outputs(inputs).to(self.dtype)
+            return (engine or self.active_engine).outputs(inputs).to(self.dtype)
 
 
 def is_large_and_grey(inputs: Tensor) -> bool:

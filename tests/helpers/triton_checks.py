@@ -44,7 +44,7 @@ def results(build, images, labels, engine, precision):
     found["outputs"] = workers.outputs(images[0])
     found["outputs of another size"] = workers.outputs(images[0, :1, :, 1:])
     with torch.no_grad(), workers.arithmetic.flags():
-        found["averaged"] = workers.path.averaged_output(images[0])
+        found["averaged"] = workers.active_engine.averaged_output(images[0])
     return found
 
 

@@ -139,7 +139,7 @@ def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision, asked,
 def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():
     with patch.object(Stacked, "GROUP", 2):
         trainer, result = trained()
-    assert isinstance(trainer.workers.path, Stacked) and trainer.stepper.captured
+    assert isinstance(trainer.workers.active_engine, Stacked) and trainer.stepper.captured
     torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
 
 

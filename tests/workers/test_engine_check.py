@@ -101,7 +101,7 @@ def test_products_with_the_wrong_weight_of_a_batchnorm_is_replaced(monkeypatch):
 
 def test_a_gradient_that_the_engine_does_not_write_is_noticed():
     workers = Workers(partial(nn.Linear, 6, 4), range(3), 3, engine="vmap")
-    workers.path.places[1] = torch.zeros(3, 4)
+    workers.active_engine.places[1] = torch.zeros(3, 4)
     assert compared(workers, random_batches(workers, (6,))).problem.startswith("the gradient of bias differs")
 
 

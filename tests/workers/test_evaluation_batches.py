@@ -14,7 +14,7 @@ from aldsgd.workers.virtual_workers import Workers
 def test_large_samples_go_in_smaller_batches(features, batches):
     inputs, targets = torch.zeros(300, features), torch.arange(300) % 2
     workers = Workers(lambda: nn.Sequential(nn.Linear(features, 2)), range(2), 2)
-    assert workers.path.test_batch >= 300
+    assert workers.active_engine.test_batch >= 300
     calls = []
     data = Data.from_arrays(inputs, targets, inputs, targets)
     Evaluator(data, CLASSIFICATION, before_batch=lambda: calls.append(1)).workers(workers, [])

@@ -54,7 +54,7 @@ def compare_with_loop(build, images, loss=F.cross_entropy):
     found = []
     for engine in ("unfolded", "loop"):
         workers = Workers(build, range(len(images)), len(images), loss=loss, precision="float64", engine=engine)
-        with workers.path.threads():
+        with workers.active_engine.threads():
             losses = [workers.compute_gradients(images.clone(), labels, step) for step in range(2)]
             workers.train(False)
             outputs = workers.outputs(torch.cat([*images] * 5))
