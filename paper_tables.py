@@ -25,16 +25,16 @@ from pathlib import Path
 from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.forked import reporting, run_all
+from aldsgd.support.outputs import write_output
 from aldsgd.support.paths import user_path
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import PAGE_WIDTH
 from experiments.report import named
-from experiments.report.cells import Table
-from experiments.report.latex_tables import PAGE_WIDTH
 from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.missing import warn_of_begun_studies, warn_of_incomplete_table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.shared.forked import reporting, run_all
-from experiments.shared.outputs import write_output
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies
 from experiments.study.lookup import loading_once
 

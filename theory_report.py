@@ -16,10 +16,10 @@ import aldsgd as aldsgd  # isort: skip  (first, since Ctrl-C then ends in one li
 import paper_tables
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
+from aldsgd.support.outputs import write_named, write_output
 from aldsgd.theory import records
 from experiments.running.command import command
 from experiments.running.options import Parser
-from experiments.shared.outputs import write_named, write_output
 from experiments.theory.pages import SCRIPTS
 
 REFERENCE = Path("docs", "theory", "results.md")

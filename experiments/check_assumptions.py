@@ -39,6 +39,7 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.graphs import KNOWN, SCHEDULES
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.garbage import importing_torch
 from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.check_options import LEADER_FIELDS, defaults_of_aldsgd
 from aldsgd.theory.sequence import MOST_WORKERS
@@ -65,7 +66,6 @@ from experiments.cli.checker_output import (
 )
 from experiments.cli.checker_summary import paper_verdict
 from experiments.running.command import Session, command
-from experiments.running.garbage import importing_torch
 from experiments.running.options import Parser
 from experiments.running.run_options import add_method_options
 from experiments.running.short_help import USAGE, Help, main_help

@@ -22,6 +22,7 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.records.store import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
+from aldsgd.tables.words import describe_runs
 from aldsgd.tuning.planning import FINAL_SEEDS
 from experiments.cli.graph_option import complete_graph_options
 from experiments.cli.heading import print_edits
@@ -30,7 +31,6 @@ from experiments.cli.run_lists import distinct
 from experiments.cli.run_sweep import read_sweep
 from experiments.cli.sweep_options import accept_several
 from experiments.cli.tuning_options import add_tuning_options, check_without_methods, named_methods
-from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
 from experiments.running.extending import extended

@@ -19,12 +19,12 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.records.listings import MissingRuns, NoExperiments, lists
 from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.forked import run_all
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from experiments.report.missing import warn_of_begun_studies
 from experiments.report.paper.full_size_curves import load_levels
 from experiments.report.worker_logs import unlisted_runs
-from experiments.shared.forked import run_all
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from experiments.study.definition import Study
 from figures import style

@@ -10,17 +10,17 @@ from typing import Any
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from aldsgd.plots.sheets import requested
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.forked import reporting
 from experiments.report.captions import brief
 from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
-from experiments.shared.forked import reporting
 from experiments.study.catalogue import BUNDLED, folder_for
 from experiments.study.lookup import loading_once
 from experiments.study.results import Results, describe_missing
 from figures import style
 from figures.options import OWN_FIGURES, parser
-from figures.sheets import requested
 
 
 def figure(name: str, read: Callable[[Path, str], Any] = Experiment) -> Callable:

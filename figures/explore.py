@@ -12,6 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PathCollection
 from matplotlib.figure import Figure
 
+from aldsgd.plots.curves import tested_on
 from aldsgd.records.labels import describe_field
 from aldsgd.records.listings import all_lists, shown
 from aldsgd.records.runs import Run
@@ -19,7 +20,6 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.inline_figure import as_png
-from experiments.report.cells import Unit
 from experiments.report.columns import ENDS, filled
 from experiments.report.paper.main_result import headline_rows
 from experiments.report.runs import experiment
@@ -30,7 +30,7 @@ from experiments.study.fields import Record, condition_of, own_fields
 from experiments.study.listed import results_of
 from experiments.study.results import Entry, Results, Row
 from figures import general, style
-from figures.compare import plot_comparison, tested_on
+from figures.compare import plot_comparison
 
 #: What stands in the place of an experiment for runs that none lists, as those of ``experiments.run``.
 OWN = "own runs"
@@ -117,7 +117,7 @@ def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> b
 
 def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
     """Every worker of one run of up to four methods on a drawing of its graph, coloured by its result."""
-    methods, unit = by_method(runs), Unit.of(runs)
+    methods, unit = by_method(runs), runs.unit
     used = {name: next(iter(own)).run for name, own in methods.items() if own.row.record.get("graph")}
     drawn: dict[str, Run] = {}
     without = ""
@@ -167,7 +167,7 @@ def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, floa
 def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
     """Every worker of a run over the epochs; in colour those that ended as its worst and its best."""
     run = entry.run
-    unit, last = Unit.of(results_of([entry])), run.ends(f"test_{run.metrics[0]}")
+    unit, last = results_of([entry]).unit, run.ends(f"test_{run.metrics[0]}")
 
     def far(worker: int) -> tuple[bool, float]:  # one that diverged is the worst
         return bool(np.isnan(last[worker])), -last[worker] if unit.higher_is_better else last[worker]

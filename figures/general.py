@@ -16,9 +16,9 @@ from matplotlib.ticker import FixedLocator, ScalarFormatter
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval
+from aldsgd.tables.cells import Cell, Estimate, Table
 from experiments.report import named
 from experiments.report.captions import spoken
-from experiments.report.cells import Cell, Estimate, Table
 from experiments.report.columns import ENDS, filled, methods
 from experiments.report.runs import require_runs
 from experiments.report.tables.searches import chosen

@@ -4,13 +4,10 @@ import argparse
 import sys
 from pathlib import Path
 
+from aldsgd.plots.widths import WIDTH_RANGE
 from aldsgd.support.errors import brief
 from experiments.running.options import Parser
 
-PAGE_WIDTH = 7.0  # inches: both columns of a two-column page
-COLUMN_WIDTH = 3.5  # one of them
-WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
-WIDTH_RANGE = (1.0, 60.0)
 WIDTHS_HELP = "width of the figures in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
 OWN_FIGURES = Path("my_figures")
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.

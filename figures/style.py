@@ -1,173 +1,42 @@
-"""How every figure looks: panels, legends, captions, a fixed colour and marker per method, reproducible files.
+"""All that the figures of the experiments take from ``aldsgd.plots``, and the few helpers that only they need."""
 
-Figures are made without pyplot, so nothing here touches the backend of a notebook that imports it.
-"""
-
-import io
-import re
-import textwrap
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 from pathlib import Path
-from weakref import WeakKeyDictionary
 
-import numpy as np
-from matplotlib import rcParams
-from matplotlib.artist import Artist
 from matplotlib.axes import Axes
-from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
-from matplotlib.lines import Line2D
-from matplotlib.ticker import LogLocator, MaxNLocator
-from matplotlib.transforms import ScaledTranslation
+from matplotlib.ticker import LogLocator
 
+from aldsgd.plots.looks import Look, look, looks  # noqa: F401
+from aldsgd.plots.sheets import SMALLEST, figure_size, magnification, narrow, sheet, small  # noqa: F401
+from aldsgd.plots.style import (  # noqa: F401
+    ALERT,
+    ASIDE,
+    CAPTIONS,
+    FEW,
+    INK,
+    brief,
+    caption,
+    caption_of,
+    curve,
+    empty,
+    ends,
+    epoch_axis,
+    grid,
+    heading,
+    key,
+    lay_out,
+    legend,
+    save,
+    tidy,
+    verbatim,
+    wrapped,
+)
+from aldsgd.plots.widths import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 from aldsgd.records.store import check_folder
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.inline_figure import InlineFigure
-from aldsgd.support.statistics import Interval
-from experiments.report.escaping import escape_formula, printable
-from experiments.report.headings import shown_label
-from experiments.report.latex_tables import figure_caption
-from experiments.shared.forked import run_all
-from experiments.shared.outputs import write_output
-from figures import source_data
-from figures.looks import Look, look, looks  # noqa: F401
-from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
-from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small, warn_if_too_high  # noqa: F401
 
 COLUMN_HEIGHT = 4.5  # inches: half a page, which a figure of the paper for one column does not exceed
-FEW = 8  # a curve of more points has its interval shaded
-BESIDE = 12  # points over which curves of few points stand beside one another
-MOST_PIECES = 5  # lines into which one word is broken
-#: The formats of a figure, with the metadata that would make two files of the same figure differ.
-_LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",)}
-# Colours of no method: of what is not one, and of what went wrong or was claimed.
-INK, ALERT = "0.25", "#C00000"
-#: What is beside the point of a figure: its curves.
-ASIDE = "0.8"
-
-
-def empty(height: float) -> Figure:
-    """A figure (inches high) without panels that arranges itself."""
-    fig = InlineFigure(figsize=figure_size(height), layout="constrained")
-    FigureCanvasAgg(fig)
-    return fig
-
-
-def grid(
-    rows: int, columns: int, height: float, each: float = 1.5, *, across: int = 1,
-    sharex: str = "", sharey: str = "", width_ratios: Sequence[float] | None = None,
-) -> tuple[Figure, np.ndarray]:  # fmt: skip
-    """A figure and its panels, an array (rows, columns).
-
-    On a page they stand like the array, in a figure ``height`` inches high with its title and legend. In a column they
-    stand ``across`` beside one another in reading order, ``each`` inches high; title and legend add their own
-    height. sharex, sharey: "all", "row" or "col" of the array.
-    """
-    shape = rows, columns
-    if narrow():
-        shape, width_ratios = (-(-rows * columns // across), across), None
-    fig = empty(shape[0] * each if narrow() else height)
-    spec, panels = fig.add_gridspec(*shape, width_ratios=width_ratios), np.full((rows, columns), None)
-    for number, (row, column) in enumerate(np.ndindex(rows, columns)):
-        first = {"": None, "all": panels[0, 0], "row": panels[row, 0], "col": panels[0, column]}
-        panels[row, column] = fig.add_subplot(spec[number], sharex=first[sharex], sharey=first[sharey])
-    return fig, panels
-
-
-def tidy(fig: Figure) -> None:
-    """Leave out names and numbers of an axis that the panel below or beside shares; break titles too long for a panel.
-
-    Panels may all be labelled, wherever they stand.
-    """
-    magnify_marks(fig)
-    placed = [(axes, axes.get_subplotspec()) for axes in fig.axes if axes.get_subplotspec() is not None]
-    others = [*fig.legends, *fig.texts]
-    height = fig.get_figheight() - sum(other.get_window_extent().height for other in others) / fig.dpi
-    for axes, spec in placed:
-        for other, its in placed:
-            if spec.get_gridspec() is not its.get_gridspec():
-                continue
-            below = its.rowspan.start == spec.rowspan.stop and set(its.colspan) & set(spec.colspan)
-            if below and axes.get_shared_x_axes().joined(axes, other):
-                axes.set_xlabel("")
-                axes.tick_params(labelbottom=False)
-            beside = its.colspan.stop == spec.colspan.start and set(its.rowspan) & set(spec.rowspan)
-            if beside and axes.get_shared_y_axes().joined(axes, other):
-                axes.set_ylabel("")
-                axes.tick_params(labelleft=False)
-        rows, columns = spec.get_gridspec().get_geometry()
-        wide = len(spec.colspan) / columns * fig.get_figwidth() - 0.4 * magnification()  # less the numbers of the axis
-        high = len(spec.rowspan) / rows * height - 0.4 * magnification()
-        axes.set_title(wrapped(axes.get_title(loc="left"), axes.title.get_fontsize(), wide))
-        axes.set_ylabel(wrapped(axes.get_ylabel(), axes.yaxis.label.get_fontsize(), high))
-        axes.set_xlabel(wrapped(axes.get_xlabel(), axes.xaxis.label.get_fontsize(), wide))
-
-
-def wrapped(text: str, size: float, inches: float) -> str:
-    """Text in lines of at most about so many inches at this size (points), as few and as equal as can be.
-
-    Lines that it has already are kept where they are short enough. A word that is longer than a line is broken.
-    """
-    letters = max(12, int(inches * 72 / (0.57 * size)))
-    shown = re.sub(r"[${}^_]", "", re.sub(r"\\[a-zA-Z]+", "x", text))
-    if max(map(len, shown.split("\n"))) <= letters:
-        return text
-    formulas = re.compile(r"(?<!\\)\$[^$]*\$")
-    whole = formulas.sub(lambda formula: formula[0].replace(" ", "\xa0"), text.replace("\n", " "))
-    whole = " ".join(_broken(word, letters) for word in whole.split(" "))
-    options = {"break_on_hyphens": False, "break_long_words": False}
-    fewest = len(textwrap.wrap(whole, letters, **options))
-    lines = next(found for width in range(letters // 2, letters + 1)
-                 if len(found := textwrap.wrap(whole, width, **options)) <= fewest)  # fmt: skip
-    return formulas.sub(lambda formula: formula[0].replace("\xa0", " "), "\n".join(lines))
-
-
-def _broken(word: str, letters: int) -> str:
-    """Put spaces into a word that is too long for a line, after punctuation if it has any. A formula stays whole."""
-    if len(word) <= letters or re.search(r"(?<!\\)\$", word):
-        return word
-    character = r"(?:\\\$|.)"  # an escaped dollar sign is one character
-    line, until_punctuation = rf"{character}{{1,{letters}}}", rf"{character}{{{letters // 3},{letters - 1}}}[-_/.,:=]"
-    pieces = re.findall(f"{line}$|{until_punctuation}|{line}", word)
-    if len(pieces) > MOST_PIECES:  # names that differ mostly do so at one of their ends
-        pieces = [*pieces[: MOST_PIECES - 3], "\N{HORIZONTAL ELLIPSIS}", *pieces[-2:]]
-    return " ".join(pieces)
-
-
-def verbatim(name: str) -> str:
-    """A name that a user may have chosen, of which matplotlib takes nothing for a formula."""
-    return "\n".join(map(printable, name.split("\n"))).replace("$", r"\$")
-
-
-def brief(label: str) -> str:
-    """How a method is called where there is little room: shorter in a column."""
-    label = verbatim(shown_label(label))
-    return label.replace("three graphs", "3 graphs") if narrow() else label
-
-
-#: The parts of each figure's caption. They are written to a text file and never drawn into the image.
-CAPTIONS: WeakKeyDictionary[Figure, list[str]] = WeakKeyDictionary()
-
-
-def caption(fig: Figure, text: str, first: bool = False) -> None:
-    """Add text to the caption that ``save`` writes beside the figure: at its end, or ``first``."""
-    parts = CAPTIONS.setdefault(fig, [])
-    position = 0 if first else len(parts)
-    parts[position:position] = [line.replace(r"\$", "$") for line in text.splitlines() if line]
-
-
-def heading(fig: Figure, text: str) -> None:
-    """Begin the caption with what the whole figure shows."""
-    caption(fig, text, first=True)
-
-
-def caption_of(fig: Figure) -> str:
-    """Return the caption of a figure as sentences, or "" if it has none."""
-    sentences = (
-        re.sub(r"^[a-z](?=[a-z]*\b(?!-))", lambda letter: letter[0].upper(), part) for part in CAPTIONS.get(fig, ())
-    )
-    return " ".join(f"{sentence.rstrip('.')}." for sentence in sentences)
 
 
 def show_caption(fig: Figure) -> None:
@@ -179,46 +48,10 @@ def show_caption(fig: Figure) -> None:
         fig.set_figheight(fig.get_figheight() + (text.count("\n") + 1) * 1.2 * size / 72)
 
 
-def curve(axes: Axes, place: int, label: str, x, mean, low, high, of: int = 1, **other) -> None:
-    """One method's curve and its interval; ``place`` counts the methods from 0, there are ``of`` of them; ``other``
-    differs from the method's own look.
-
-    A long curve has its interval shaded and about six markers, whose places follow from its own ``place``. A curve of a
-    few points has them all with bars, and stands a little beside those of the other methods, which else hide it.
-    """
-    style = look(label)._asdict() | other
-    if len(x) > FEW:
-        step = len(x) // 6
-        axes.fill_between(x, low, high, color=style["color"], alpha=0.15, linewidth=0)
-        axes.plot(x, mean, **style, markevery=(place % 11 * step // 11, step))
-        return
-    bars = np.array([np.subtract(mean, low), np.subtract(high, mean)])
-    style["markersize"] *= 0.75
-    axes.margins(x=0.14 if narrow() else 0.1)
-    drawn = axes.errorbar(x, mean, bars, **style, linewidth=0.8, elinewidth=0.7)
-    # Afterwards, so that the limits of the axis follow from the data alone.
-    shift = BESIDE * (place / (of - 1) - 0.5) if of > 1 else 0
-    for artist in drawn.get_children():
-        artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
-
-
-def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
-    """(means, half widths), in percent unless scaled; NaN where nothing was measured, width 0 of a single value."""
-    means = [np.nan if interval is None else scale * interval.mean for interval in intervals]
-    halves = [0.0 if interval is None else scale * interval.half_width for interval in intervals]
-    return np.array(means), np.nan_to_num(halves)
-
-
 def within_percent(axes: Axes, which: str = "y") -> None:
     """Cut a linear axis of accuracies, "x" or "y", at 0 and 100 %, which an interval of few seeds may pass."""
     low, high = axes.get_ylim() if which == "y" else axes.get_xlim()
     axes.set(**{f"{which}lim": (max(low, -2), min(high, 102))})
-
-
-def epoch_axis(axes: Axes) -> None:
-    """A horizontal axis of whole epochs."""
-    axes.set_xlabel("epoch")
-    axes.xaxis.set_major_locator(MaxNLocator(5, integer=True, steps=[1, 2, 5, 10]))
 
 
 def plain_log(axes: Axes, which: str = "x", subs: Sequence[int] = (1, 2, 5)) -> None:
@@ -230,71 +63,9 @@ def plain_log(axes: Axes, which: str = "x", subs: Sequence[int] = (1, 2, 5)) -> 
     axis.set_major_formatter(lambda x, _: f"{x / 1000:g}k" if x >= 1000 else f"{x:g}")
 
 
-def legend(
-    fig: Figure, labels: Sequence[str], columns: int = 4, note: str = "", shown: Callable[[str], Look] = look
-) -> None:
-    """Add a legend of methods below all panels, and a note to the caption. shown: gives the look of a label."""
-    handles = [Line2D([], [], **shown(label)._asdict(), label=wrapped(brief(label), small(), fig.get_figwidth() - 0.6))
-               for label in labels]  # fmt: skip
-    key(fig, handles, columns, note, handlelength=2 if narrow() else 2.6)
-
-
-def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, note: str = "", **options) -> None:
-    """Add a legend below all panels, in at most so many columns, and a note to the caption."""
-    if narrow():
-        options = {"handlelength": 1.6, "columnspacing": 0.8, "handletextpad": 0.5, "borderpad": 0.1} | options
-    caption(fig, note)
-    for count in range(min(columns, len(handles)), 0, -1):
-        if count > -(-len(handles) // -(-len(handles) // count)):  # a column would stay empty, or nearly so
-            continue
-        made = fig.legend(handles=handles, loc="outside lower center", ncols=count, **{"columnspacing": 1.5} | options)
-        box = made.get_window_extent()
-        if box.width < fig.bbox.width or count == 1:
-            break
-        made.remove()
-    if narrow():
-        fig.set_figheight(fig.get_figheight() + box.height / fig.dpi)
-
-
 def check_out(folder: Path) -> None:
     """Raise ConfigError, before the work for figures, where they cannot be written into the folder, or where it is new
     and called like a file."""
     if folder.suffix.lower() in (".pdf", ".png", ".svg", ".tex", ".csv", ".md", ".txt") and not folder.exists():
         raise ConfigError(f"--out {folder} names the folder for figures, not a file: leave {folder.suffix} out")
     check_folder(folder, folder, "out")
-
-
-def lay_out(fig: Figure, dpi: float | None = None) -> None:
-    """Tidy a figure and fix the positions of its panels, which every format that is saved would otherwise compute."""
-    tidy(fig)
-    if (engine := fig.get_layout_engine()) is not None:
-        # Text is hinted in a PNG file, and so is wider there than in a PDF file.
-        if (resolution := dpi or rcParams["savefig.dpi"]) != "figure":
-            fig.set_dpi(resolution)
-        engine.execute(fig)
-        fig.set_layout_engine(None)
-
-
-def _render(fig: Figure, suffix: str) -> bytes:
-    made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
-    fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(_LEFT_OUT[suffix]))
-    return made.getvalue()
-
-
-def save(fig: Figure, stem: Path) -> list[Path]:
-    """Write ``<stem>.pdf``, ``<stem>.png``, the caption and the source data, and return the paths of the images.
-
-    The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
-    """
-    lay_out(fig)
-    warn_if_too_high(fig, Path(stem).name)
-    contents = dict(zip(_LEFT_OUT, run_all([partial(_render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
-    written = [write_output(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
-    if text := caption_of(fig):
-        write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
-        write_output(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
-    if len(values := source_data.source_table(fig)):
-        text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
-        table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")
-        write_output(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
-    return written

@@ -9,7 +9,10 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
-from experiments.report.cells import shown_text
+from aldsgd.plots import source_data
+from aldsgd.plots.curves import curve_looks
+from aldsgd.plots.looks import MARKERS, SPARE
+from aldsgd.tables.cells import shown_text
 from experiments.report.external_logs import external_logs
 from experiments.report.selections import baseline_first, distinct, rows_of
 from experiments.report.worker_logs import (
@@ -20,9 +23,7 @@ from experiments.report.worker_logs import (
     unlisted_runs,
     with_changed_options,
 )
-from figures import source_data, style
-from figures.compare import curve_looks
-from figures.looks import MARKERS, SPARE
+from figures import style
 
 #: With more workers than this, all are drawn alike and there is no legend.
 MOST_LOOKS = 16

@@ -18,7 +18,7 @@ from experiments.study.listed_study import ListedStudy
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 #: The layers, lowest first. A module belongs to the longest name that it begins with, and may import only from its own
-#: layer and from those above it in this list. Five single files stay in lower folders.
+#: layer and from those above it in this list. Four single files stay in lower folders.
 LAYERS = [
     ["aldsgd.support"],
     ["aldsgd.tracking", "aldsgd.support.pool"],
@@ -36,6 +36,8 @@ LAYERS = [
     ["aldsgd.own_loop"],
     ["baselines", "aldsgd.baselines"],
     ["aldsgd.theory", "aldsgd.__main__"],
+    ["aldsgd.tables"],
+    ["aldsgd.plots"],
     ["aldsgd.tuning"],
     ["experiments.running"],
     ["experiments.shared"],
@@ -43,7 +45,7 @@ LAYERS = [
     ["experiments.report"],
     ["experiments.studies.common"],
     ["figures"],
-    ["experiments.cli", "experiments.running.script", "aldsgd.tuning.comparison"],
+    ["experiments.cli", "experiments.running.script"],
     ["experiments", "paper_tables", "theory_report"],
 ]
 
@@ -105,6 +107,12 @@ def test_imports_go_one_way():
     edges = [edge for edge in imports().edges if edge[1] != "aldsgd"]  # which imports nothing until it is asked
     assert len(edges) > 1000
     assert [(module, other) for module, other in edges if layer_of(module) < layer_of(other)] == []
+
+
+def test_the_library_imports_neither_the_experiments_nor_the_figures():
+    assert imports().has_edge("aldsgd.tuning.comparison", "aldsgd.plots.style"), "which is imported inside a function"
+    of_library = [edge for edge in imports().edges if edge[0].startswith(("aldsgd.", "baselines."))]
+    assert [edge for edge in of_library if not edge[1].startswith(("aldsgd", "baselines"))] == []
 
 
 @pytest.mark.long

@@ -27,7 +27,6 @@ from experiments.report.runs import Experiment
 from experiments.running.options import TIMEOUT
 from experiments.shared.scales import PROPOSED
 from experiments.studies.common.leader_studies import FAMILIES
-from experiments.studies.heterogeneity import faults
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 
 ROOT = Path(__file__).parents[1]
@@ -210,6 +209,8 @@ def test_what_the_pages_say_in_words_is_what_the_records_say():
     assert own[0] == "LSGD, skew 0.1" and cells[own[0]] < sum(map(cells.get, own)) / 2  # most of the mean loss
     rows = paper_tables.table("equal_time", results).rows.set_index("equal_time")
     assert str(rows.at[f"{PROPOSED}, identical", gain]).endswith("worse")
+    from experiments.studies.heterogeneity import faults
+
     runs = Experiment(results, "faults")
     found = {
         lie: faults.extra_loss(runs, runs.of(f"AL-DSGD on D-PSGD, {lie}, one high, none").row) for lie in faults.LIES

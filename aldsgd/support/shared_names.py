@@ -5,19 +5,15 @@ name. In a command of this project the name is ours, and modules that we do not 
 """
 
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from importlib.machinery import ModuleSpec, PathFinder
-from importlib.util import find_spec, module_from_spec
+from importlib.util import module_from_spec
 from pathlib import Path
-from types import ModuleType
 
 from aldsgd.support import installation
 
 SHARED_PACKAGES = ("baselines", "experiments", "figures")
 _claimed = False
-#: Our modules whose names belong to the user outside ``own_packages``.
-_set_aside: dict[str, ModuleType] = {}
 
 
 def claim_names() -> None:
@@ -82,32 +78,3 @@ def share_name(name: str) -> None:
         sys.modules[name] = module = module_from_spec(spec)  # the import that is under way returns this module
         if spec.loader:
             spec.loader.exec_module(module)
-
-
-def _is_taken(name: str) -> bool:
-    """Return whether importing a shared name gives a module that is not ours."""
-    if name in sys.modules:
-        return not is_ours(name)
-    origin = getattr(find_spec(name), "origin", None) or ""
-    return Path(origin).resolve() != own_file(name).resolve() or find_users_module(name, sys.path) is not None
-
-
-@contextmanager
-def own_packages() -> Iterator[None]:
-    """Let library code use our shared packages within the block. The user's get their names back after it."""
-    global _claimed
-    was_claimed = _claimed
-    taken = [] if names_are_claimed() else [*filter(_is_taken, SHARED_PACKAGES)]
-
-    def remove(modules: dict[str, ModuleType]) -> dict[str, ModuleType]:
-        return {name: modules.pop(name) for name in [*modules] if name.partition(".")[0] in taken}
-
-    users = remove(sys.modules)
-    sys.modules.update(remove(_set_aside))
-    _claimed = was_claimed or bool(taken)
-    try:
-        yield
-    finally:
-        _claimed = was_claimed
-        _set_aside.update(remove(sys.modules))
-        sys.modules.update(users)

@@ -1,8 +1,4 @@
-"""``compare``, and the result that it shares with ``experiments.run --methods``.
-
-Tables and figures come from the packages ``experiments`` and ``figures``. They are imported only when needed, and
-within ``own_packages``, because the calling program may have modules with these names.
-"""
+"""``compare``, and the result that it shares with ``experiments.run --methods``."""
 
 import io
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -14,13 +10,18 @@ import aldsgd.baselines.discovery as discovery
 from aldsgd.graphs import Topology, as_graphs
 from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
+from aldsgd.plots.widths import PAGE_WIDTH, WIDTH_RANGE
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import python, scalar
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.outputs import write_beside
 from aldsgd.support.paths import user_path
-from aldsgd.support.shared_names import own_packages
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import to_latex, width_beside
+from aldsgd.tables.layouts import to_csv, to_markdown
 from aldsgd.tuning.planning import FINAL_SEEDS, TUNABLE, TUNING_SEEDS, option_names, parse_method, plan_search
 from aldsgd.tuning.search import Scores
+from aldsgd.tuning.tables import describe_budget, describe_setting, trials_table, tuned_table
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -29,10 +30,6 @@ if TYPE_CHECKING:
 
     from aldsgd.data.datasets import Data
     from aldsgd.data.tasks import Loss
-    from experiments.report.cells import Table
-
-#: The width in inches of both columns of a two-column page.
-PAGE_WIDTH = 7.0
 
 
 @dataclass(frozen=True, repr=False)
@@ -55,62 +52,49 @@ class Comparison:
     @property
     def frame(self) -> "pd.DataFrame":
         """The table as numbers, indexed by method. A column such as "gain, worst" has a mean, low, high and n."""
-        with own_packages():
-            from experiments.report.tuned import tuned_table
 
-            return _as_frame(tuned_table(self.scores, self.runs, as_numbers=True)).set_index("method")
+        return _as_frame(tuned_table(self.scores, self.runs, as_numbers=True)).set_index("method")
 
     @property
     def trials(self) -> "pd.DataFrame":
         """A row for each trial, with its options and its score on the validation samples."""
-        with own_packages():
-            from experiments.report.tuned import trials_table
 
-            return _as_frame(trials_table(self.scores))
+        return _as_frame(trials_table(self.scores))
 
     def plot(self, width: float = PAGE_WIDTH) -> "Figure":
         """Draw the training curves, and the final gains over the first method. ``width`` is in inches."""
-        with own_packages():
-            from figures import style
+        from aldsgd.plots import style
+        from aldsgd.plots.sheets import sheet
 
-            with style.sheet(_checked_width(width)):
-                style.lay_out(figure := self._draw())
+        with sheet(_checked_width(width)):
+            style.lay_out(figure := self._draw())
         return figure
 
     def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
         r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
-        with own_packages():
-            from experiments.report.latex_tables import to_latex, width_beside
-            from experiments.report.tuned import tuned_table
 
-            table = tuned_table(self.scores, self.runs, for_print=True)
-            return to_latex(table, label, width_beside(_checked_width(width)))
+        table = tuned_table(self.scores, self.runs, for_print=True)
+        return to_latex(table, label, width_beside(_checked_width(width)))
 
     def save(self, name: str | Path, width: float = PAGE_WIDTH) -> list[Path]:
         """Write the files that the command writes, such as NAME.tex, NAME.csv and NAME.pdf, and return their paths."""
         stem = user_path(name)
         stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
-        with own_packages():
-            from experiments.cli.output import write_beside
-            from experiments.report.layouts import to_csv
-            from experiments.report.tuned import trials_table, tuned_table
-            from figures import style
+        from aldsgd.plots import style
+        from aldsgd.plots.sheets import sheet
 
-            with style.sheet(_checked_width(width)):
-                figures = style.save(self._draw(), stem)
-            texts = {
-                ".tex": self.to_latex(width, label=stem.name),
-                ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
-                ".trials.csv": to_csv(trials_table(self.scores)),
-            }
-            return write_beside(stem, figures, texts)
+        with sheet(_checked_width(width)):
+            figures = style.save(self._draw(), stem)
+        texts = {
+            ".tex": self.to_latex(width, label=stem.name),
+            ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
+            ".trials.csv": to_csv(trials_table(self.scores)),
+        }
+        return write_beside(stem, figures, texts)
 
     def __repr__(self) -> str:
-        with own_packages():
-            from experiments.report.layouts import to_markdown
-            from experiments.report.tuned import tuned_table
 
-            return to_markdown(tuned_table(self.scores, self.runs))
+        return to_markdown(tuned_table(self.scores, self.runs))
 
     def _repr_html_(self) -> str:
         from markdown_it import MarkdownIt
@@ -118,26 +102,22 @@ class Comparison:
         return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(repr(self)))
 
     def _draw(self) -> "Figure":
-        from experiments.report.tuned import as_results, describe_budget, describe_setting
-        from figures import style
-        from figures.report.tuned import plot_tuned
+        from aldsgd.plots import style
+        from aldsgd.tuning.figure import plot_tuned
 
-        search, results = self.scores.search, as_results(self.runs)
-        figure = plot_tuned(results)
-        style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, results)}"))
+        search = self.scores.search
+        figure = plot_tuned(self.runs)
+        style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, self.runs)}"))
         return figure
 
 
-def _as_frame(table: "Table") -> "pd.DataFrame":
+def _as_frame(table: Table) -> "pd.DataFrame":
     import pandas as pd
-
-    from experiments.report.layouts import to_csv
 
     return pd.read_csv(io.StringIO(to_csv(table)), comment="#")
 
 
 def _checked_width(width: float) -> float:
-    from figures.options import WIDTH_RANGE
 
     if not (isinstance(scalar(width), int | float) and width in Range(*WIDTH_RANGE)):
         raise ConfigError(f"the width must be a number of inches from {Range(*WIDTH_RANGE)}, not {brief(width)}")

@@ -9,22 +9,13 @@ from typing import Any, get_type_hints
 from aldsgd.data.catalogue import CLASSIFICATION_SETS
 from aldsgd.support import choices
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.words import COEFFICIENTS, shareable, symbol
 from baselines import discovery
 from experiments.cli.sweep_options import accept_several, at_default, at_each_point, take_axes
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.options import Parser, add_fields, add_option, finite, is_numeric, read_fields
 from experiments.study.definition import Study
-from experiments.study.overrides import (
-    COEFFICIENTS,
-    PAPER_METHODS,
-    Overrides,
-    as_flags,
-    describe,
-    flag_of,
-    method_options,
-    shareable,
-    symbol,
-)
+from experiments.study.overrides import PAPER_METHODS, Overrides, as_flags, describe, flag_of, method_options
 
 #: The tables show accuracy, so the language models are left out.
 MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.outputs import write_named, write_output
+from aldsgd.tables.escaping import escape_formula
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.description import as_columns, describe
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import VERDICTS, assumed, legend, sections
 from experiments.cli.checker_summary import describe_input, summarise, summarise_base
-from experiments.report.escaping import escape_formula
-from experiments.shared.outputs import write_named, write_output
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure

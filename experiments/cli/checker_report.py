@@ -14,7 +14,11 @@ from markupsafe import Markup
 from matplotlib.figure import Figure
 
 import figures
+from aldsgd.plots.sheets import restyled
 from aldsgd.support.errors import join_first
+from aldsgd.support.outputs import write_named, write_output
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import to_latex
 from aldsgd.theory import short_training
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.description import describe
@@ -22,13 +26,9 @@ from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import EXPECTED, Row, as_html, assumed, heading, legend, sections
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_summary import paper_verdict, summarise, summarise_base
-from experiments.report.cells import Table
-from experiments.report.latex_tables import to_latex
-from experiments.shared.outputs import write_named, write_output
 from figures import style
 from figures.paper.graph import plot_groups
 from figures.paper.theory_check import ROUNDING, plot_against_prediction
-from figures.sheets import restyled
 
 DEFAULT_FILE = Path("theory_check.html")
 THEOREM = (

@@ -10,9 +10,9 @@ from pathlib import Path
 from aldsgd.records.packed import instead
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.report.cells import shown_text
+from aldsgd.tables.cells import shown_text
+from aldsgd.tables.curves import Summary
 from experiments.report.comparison import compared
-from experiments.report.curves import Summary
 from experiments.report.external_logs import NEEDED_FILES, external_logs, with_distinct_names
 from experiments.report.layouts import LAYOUTS, layout
 from experiments.report.paper.main_result import headline_rows

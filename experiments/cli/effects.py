@@ -8,16 +8,18 @@ from pathlib import Path
 
 from aldsgd.records.labels import edit_hash
 from aldsgd.support.errors import amount
+from aldsgd.support.outputs import write_beside
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import width_beside
+from aldsgd.tables.layouts import to_csv
+from aldsgd.tables.words import listed
 from baselines.discovery import variant_of
 from experiments.cli import output
 from experiments.cli.references import note_on_gains, retrain_references
 from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
-from experiments.report.captions import listed
-from experiments.report.cells import Table
-from experiments.report.latex_tables import width_beside
-from experiments.report.layouts import print_table, to_csv, to_latex
+from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.wording import SETTING
 from experiments.running.configuration import RunConfig
@@ -168,7 +170,7 @@ def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[
     # One column of a page has room for only one of the gains. The figure shows the worst worker's.
     table = table._replace(secondary=[title for title in table.rows if title == "gain, mean"])
     texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
-    return output.write_beside(stem, save_effect(sweep, stem, width), texts)
+    return write_beside(stem, save_effect(sweep, stem, width), texts)
 
 
 def _show_effects(sweeps: Sequence[Sweep | None], name: str, destination: output.Destination) -> None:

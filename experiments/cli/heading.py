@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 
-from experiments.report.captions import describe_runs, listed
+from aldsgd.tables.words import describe_runs, listed
 from experiments.running.configuration import RunConfig
 from experiments.running.wrapping import wrapped
 

@@ -12,8 +12,8 @@ from aldsgd.records.archive import write_archive
 from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.outputs import write_output
 from experiments.cli.run_lists import complete_runs, plan_command
-from experiments.shared.outputs import write_output
 from experiments.study.definition import Study
 from experiments.study.results import Results
 

@@ -3,24 +3,24 @@
 import hashlib
 import re
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from importlib import import_module
 from pathlib import Path
 
+from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.support.errors import ConfigError
-from experiments.report.cells import Table
-from experiments.report.latex_tables import width_beside
+from aldsgd.support.forked import reporting, run_all
+from aldsgd.support.outputs import write_beside
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
 from experiments.running.wrapping import wrapped
-from experiments.shared.forked import reporting, run_all
-from experiments.shared.outputs import is_output, write_output
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
-from figures.options import PAGE_WIDTH
 
 MAX_SUFFIX = 90
 
@@ -60,13 +60,6 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     stem = folder / (results.name if isinstance(study, ListedStudy) else file_stem(study.output, results))
     texts = {".tex": to_latex(table, study.output, width_beside(width))}
     return write_beside(stem, save_figures(study, results, stem, width), texts)
-
-
-def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
-    """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
-    tables = [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]
-    beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".caption.tex", ".source.csv")]
-    return [*figures, *filter(is_output, beside), *tables]
 
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:

@@ -6,11 +6,12 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.words import shareable
 from aldsgd.tracking import module_state
 from experiments.cli.sweep_options import at_default, at_each_point, take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.run_options import configuration
-from experiments.study.overrides import as_flags, shareable
+from experiments.study.overrides import as_flags
 
 
 @dataclass(frozen=True)

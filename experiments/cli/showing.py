@@ -7,10 +7,10 @@ from pathlib import Path
 
 from aldsgd.records.listings import lists
 from aldsgd.support.commands import find
+from aldsgd.tables.words import listed
 from experiments.cli import output
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Action, Request
-from experiments.report.captions import listed
 from experiments.report.missing import training_hint
 from experiments.running.configuration import Planned
 from experiments.running.cost import describe_cost

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
+from aldsgd.plots.widths import PAGE_WIDTH
+from aldsgd.support.forked import reporting
 from experiments.cli.changes import add_method_options, add_override_options
 from experiments.cli.request import Action, Request, read_request
 from experiments.cli.run_lists import add_list_options
@@ -13,12 +15,11 @@ from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
 from experiments.running.download_hint import print_download_hint
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
-from experiments.shared.forked import reporting
 from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import loading_once
-from figures.options import OWN_FIGURES, PAGE_WIDTH, add_style_options
+from figures.options import OWN_FIGURES, add_style_options
 
 
 def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:
@@ -90,6 +91,6 @@ def figure_style(options: Namespace) -> AbstractContextManager[float]:
     """Read the style file before anything is trained. Without one, matplotlib is not loaded yet."""
     if options.figure_style is None:
         return nullcontext(options.figure_width or PAGE_WIDTH)
-    from figures.sheets import requested
+    from aldsgd.plots.sheets import requested
 
     return requested(options.figure_width, options.figure_style)

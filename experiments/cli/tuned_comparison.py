@@ -7,22 +7,23 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.method.ranges import Range
+from aldsgd.plots import sheets
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import amount
+from aldsgd.tables.words import describe_runs, listed
 from aldsgd.tuning.comparison import Comparison
 from aldsgd.tuning.planning import TUNABLE
 from aldsgd.tuning.search import Job, Scores, Search
+from aldsgd.tuning.tables import describe_point, describe_spaces, trials_table, tuned_table
 from experiments.cli import output, training
 from experiments.cli.heading import print_edits
 from experiments.cli.run_lists import lacking_runs
 from experiments.cli.tuning_options import read_methods, read_search
-from experiments.report.captions import describe_runs, listed
 from experiments.report.layouts import print_table
 from experiments.report.paper.effect import effect_table
-from experiments.report.tuned import describe_point, describe_spaces, trials_table, tuned_table
 from experiments.running.command import Session
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.forecast import announce
@@ -35,7 +36,7 @@ from experiments.study.earlier_version import against_earlier_version
 from experiments.study.measures import VALUES
 from experiments.study.overrides import as_flags
 from experiments.study.results import Results, Row
-from figures import sheets, style
+from figures import style
 from figures.options import OWN_FIGURES
 
 

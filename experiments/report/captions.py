@@ -1,15 +1,15 @@
 """What captions say: on what was run, how far it carries, and how a table is read."""
 
 import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 
-from aldsgd.data.catalogue import CLASSIFICATION_SETS, DATASETS
+from aldsgd.data.catalogue import CLASSIFICATION_SETS
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import WHEN
-from experiments.report.cells import Unit
-from experiments.running.configuration import RunConfig
+from aldsgd.tables.cells import Unit
+from aldsgd.tables.words import CONDITIONS, SPOKEN, graph_name, listed, plain_name, precision_note, span
 from experiments.study.results import Results
 
 PRESETS = {
@@ -19,50 +19,7 @@ PRESETS = {
     "long": "Preset long uses a small network and as many epochs as the paper.",
     "paper": "Preset paper uses the paper's setting.",
 }
-#: Recorded name of a data set or a model -> what a reader calls it, where that is another.
-SPOKEN = {
-    **{name: info.title for name, info in DATASETS.items()},
-    "resnet_small": "small ResNet", "resnet_small_gn": "small ResNet with GroupNorm", "cnn": "small CNN", "mlp": "MLP",
-    "mlp_narrow": "narrow MLP", "logistic": "logistic regression", "resnet50_narrow": "narrow ResNet-50",
-    "wrn28_10": "WRN-28-10", "vgg16_bn": "VGG-16", "gpt": "small GPT",
-    "wrn28_10_authors": "authors' WRN-28-10",
-}  # fmt: skip
-#: The same for conditions; a number stands in the place of N.
-CONDITIONS = {
-    "identical": "identical workers", "noise at N": "label noise at N workers", "skew N": "label skew",
-    "one broken": "one worker with only wrong labels",
-    "lr rises with degree": "learning rate rises with degree",
-    "lr falls with degree": "learning rate falls with degree",
-    "own rate": "tuned learning rate", "D-PSGD's rate": "D-PSGD's learning rate", "first grid": "unequal grids",
-    "one_peer": "one peer", "equidyn": "EquiDyn", "matching": "random matchings",
-}  # fmt: skip
 DIGITS = "Digits are a small stand-in for the paper's data: this says nothing about the paper's numbers."
-#: A heading counts models or datasets instead of naming them if there are more.
-MAX_NAMES = 3
-#: Pattern -> replacement, in this order, for a caption in a paper, whose readers know none of this repository's names.
-FOR_PRINT = {
-    r"^[a-z][\w.]*: (preset \w+[,.] )?": "",
-    r"Preset smoke only shows": "This smoke test only shows",
-    r"Preset cpu is": "This setting is",
-    r"Preset paper uses": "These runs use",
-    r"Preset (mid|long) uses": "These runs use",
-    r"This preset is": "This is",
-    r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
-    r"; docs/\w+\.md has the measurement": "",
-    r" \(`experiments\.\w+`\)": "",
-    r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",
-}
-
-
-def for_print(text: str) -> str:
-    """Rewrite a caption for a paper: without names of scripts, presets or files."""
-    for pattern, replacement in FOR_PRINT.items():
-        text = re.sub(pattern, replacement, text)
-    return capitalized(text.strip())
-
-
-def capitalized(text: str) -> str:
-    return text[:1].upper() + text[1:]
 
 
 def words(unit: Unit) -> str:
@@ -75,12 +32,6 @@ def words(unit: Unit) -> str:
     )
 
 
-def listed(values: Iterable) -> str:
-    """a, b and c."""
-    *others, last = map(str, values)
-    return f"{', '.join(others)} and {last}" if others else last
-
-
 def spoken(name: str) -> str:
     """What a reader calls a condition or a label of an experiment, of which each part is known by itself."""
 
@@ -90,12 +41,6 @@ def spoken(name: str) -> str:
         return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, file_name_only(text))
 
     return ", ".join(map(part, name.split(", ")))
-
-
-def precision_note(precisions: Iterable[str | None]) -> str:
-    """Return ", in bf16" for runs in that precision. Nothing is said if all have the default, float32."""
-    distinct = dict.fromkeys(precision or RunConfig.precision for precision in precisions)
-    return f", in {listed(distinct)}" if distinct.keys() - {RunConfig.precision} else ""
 
 
 def trained_on(runs: Results) -> str:
@@ -120,45 +65,6 @@ def samples(runs: Results) -> str:
     if any("perplexity" in run.metrics for *_, run in runs.first):
         return "windows"
     return "images" if all(name in CLASSIFICATION_SETS for name in runs.field("dataset")) else "samples"
-
-
-def span(numbers: Iterable[int]) -> str:
-    """ "8 to 20", or "8" where all are."""
-    found = sorted(numbers)
-    return " to ".join(map(str, dict.fromkeys((found[0], found[-1]))))
-
-
-def plain_name(name: str) -> str:
-    """Return what a reader calls a recorded data set or model."""
-    module, _, own = name.partition(":")
-    if module.endswith(".four_texts"):
-        return "Pythia-14M" if own == "Pretrained" else f"four texts as {own.partition('_')[0]}"
-    return SPOKEN.get(name, file_name_only(name))
-
-
-def describe_runs(configs: Sequence[RunConfig]) -> str:
-    """Return the models, data and epochs of some runs, such as "small ResNet on CIFAR-10, 20 epochs"."""
-
-    def names(values: Iterable[str], plural: str) -> str:
-        distinct = dict.fromkeys(map(plain_name, values))
-        return listed(distinct) if len(distinct) <= MAX_NAMES else f"{len(distinct)} {plural}"
-
-    models = names((config.model for config in configs), "models")
-    data = names((config.dataset for config in configs), "datasets")
-    sizes = {config.train_images for config in configs}
-    subset = f" ({sizes.pop():,} samples)" if len(sizes) == 1 and None not in sizes else ""
-    epochs = span(config.epochs for config in configs)
-    precision = precision_note(config.precision for config in configs)
-    return f"{models} on {data}{subset}, {epochs} epoch{'' if epochs == '1' else 's'}{precision}"
-
-
-def graph_name(graph: str) -> str:
-    """Return what a reader calls a recorded graph: "the paper's 53.8 % graph" for "paper:53.8"."""
-    if level := re.fullmatch(r"paper:([\d.]+)", graph):
-        return f"the paper's {level[1]} % graph"
-    if number := re.fullmatch(r"matcha:(\d)", graph):
-        return f"MATCHA's graph {number[1]}"
-    return f"graph {CONDITIONS.get(graph) or file_name_only(graph)}"
 
 
 def setting(runs: Results) -> str:

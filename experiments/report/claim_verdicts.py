@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import listed
-from experiments.report.cells import Table
+from aldsgd.tables.cells import Table
+from aldsgd.tables.words import listed
 from experiments.report.claims import count_neighbours
 from experiments.report.paper import rules, wording
 from experiments.report.paper.ablation import ABLATION_QUESTION, describe_parts

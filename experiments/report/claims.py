@@ -11,8 +11,8 @@ from typing import NamedTuple
 from aldsgd.graphs import parse_set
 from aldsgd.graphs.paper import PAPER
 from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_by_seed, over_seeds, paired_by_seed, verdict
+from aldsgd.tables.cells import UNKNOWN, Cell, Estimate, Table, plus_minus, scaled
 from experiments.report.captions import brief, trained_on
-from experiments.report.cells import UNKNOWN, Cell, Estimate, Table, Unit, plus_minus, scaled
 from experiments.report.links import first_reached, target_of
 from experiments.report.paper.equal_rates import extra_bytes
 from experiments.report.paper.main_result import ANNOUNCED
@@ -262,7 +262,7 @@ def gain_table(root: Path) -> Table:
     head, apart = "gain over plain gossip (points)", "AL-DSGD on three graphs, plain gossip on one"
     announced = {"worst worker": f"+{ANNOUNCED['worst']}", "averaged model": f"+{ANNOUNCED['mean']}"}
     lines: list[dict[str, Cell | str]] = [{head: "published", "epochs": "", "seeds": "", **announced}]
-    unit = Unit.of(tuned)
+    unit = tuned.unit
     comparisons = (apart, long, REFERENCE), (apart, tuned, REFERENCE), ("both on the same three graphs", tuned, CONTROL)
     for name, runs, baseline in comparisons:
         ours, theirs = runs.select(variant=THREE), runs.select(variant=baseline)

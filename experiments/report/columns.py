@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, NamedTuple
 
+from aldsgd.tables.cells import PERCENT, Cell, Table, Unit, mean_only
 from baselines.discovery import variant_of
 from experiments.report.captions import caption, title_of, words
-from experiments.report.cells import PERCENT, Cell, Table, Unit, mean_only
 from experiments.report.runs import REFERENCE, RELEASED, rate_of, require_runs
 from experiments.study.measures import Measure
 from experiments.study.results import Results, Row
@@ -155,7 +155,7 @@ AT_RATES = [
 
 def filled(results: Results, columns: Iterable[Column], text: str, head: str = "", **options: Any) -> Table:
     """Return the general table with a caption. The labels stand under ``head``; ``options`` go to ``Table.of``."""
-    unit = Unit.of(results)
+    unit = results.unit
     lines = [Line(results, row, unit) for row in results.recorded_rows]
     cells: dict[str, Sequence[Cell | str]] = {
         head or results.name: results.labels,
@@ -191,7 +191,7 @@ def by_label(
 
     def table(results: Results) -> Table:
         require_runs(results)
-        sentences = note(results) if callable(note) else note, words(Unit.of(results)) if explain_unit else ""
+        sentences = note(results) if callable(note) else note, words(results.unit) if explain_unit else ""
         return filled(results, columns, caption(results, *sentences), plotted=plotted, shown=shown or {})
 
     return table
@@ -206,7 +206,7 @@ def beside_dpsgd(*columns: Column, note: Note = "", **fields: Any) -> Callable[[
 def methods(results: Results) -> Table:
     """Return the table of a study that declares none: final accuracies, differences to D-PSGD, consensus and cost."""
     require_runs(results, whole=True)
-    unit = Unit.of(results)
+    unit = results.unit
     ends = [replace(end, title=f"{end.title} ({'%' if unit == PERCENT else unit.metric})") for end in ENDS]
     columns = [*ends, *less_dpsgd(), *PERSONALISED, Column.mean("consensus distance", "consensus"), MEGABYTES, SECONDS]
     legend = (

@@ -1,7 +1,7 @@
 """The table of ``compare``: any recorded runs side by side, with differences to the first row, paired by seed."""
 
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from typing import NamedTuple
@@ -13,21 +13,11 @@ from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import WHEN, Interval
+from aldsgd.tables.cells import Cell, Estimate, Table, Unit
+from aldsgd.tables.curves import EVALUATED, UNITS, Quantity, Summary, common_end, common_start, curve, spent, value_at
+from aldsgd.tables.headings import MODELS
 from experiments.report.captions import brief
-from experiments.report.cells import Cell, Estimate, Table, Unit
 from experiments.report.conditions import describe_conditions, rounding_note
-from experiments.report.curves import (
-    EVALUATED,
-    UNITS,
-    Quantity,
-    Summary,
-    common_end,
-    common_start,
-    curve,
-    spent,
-    value_at,
-)
-from experiments.report.headings import MODELS
 from experiments.report.selections import distinct, other_differences
 from experiments.running.outdated import check_current, outdated
 from experiments.study.measures import Measure
@@ -49,12 +39,6 @@ def runs_of(rows: Sequence[Row]) -> list[Run]:
 def setting(rows: Sequence[Row]) -> str:
     """Return on what the runs were trained, such as "digits, MLP, 8 workers, 20 epochs, 5 seeds"."""
     return brief([Results("", rows)])
-
-
-def graph_letters(config: Mapping) -> str:
-    """Return the graphs that a recorded run rotates through, such as "A, B"."""
-    count = config.get("graphs") or 1
-    return "none" if not config.get("graph") else ", ".join("ABC"[:count]) if count <= 3 else f"{count} graphs"
 
 
 def compared(

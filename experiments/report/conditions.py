@@ -4,26 +4,13 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from aldsgd.records.runs import Run
-from aldsgd.support.choices import BY_COLUMN
-from experiments.report.captions import graph_name, listed
+from aldsgd.tables.words import describe_split, graph_name, listed
 from experiments.running.arithmetic import differences
 
 #: Where the size of that rounding is measured: the table ``engine_accuracy``.
 KNOWN_ROUNDING = (
     "Rounding alone can move a worker's accuracy in one run by more than a point; docs/running.md has the measurement."
 )
-
-
-def describe_split(records: Iterable[Mapping[str, Any]]) -> str:
-    """Return how the samples of some runs are divided among the workers, such as "Dirichlet split (alpha 0.3)"."""
-    names, alphas = dict[str, None](), set()
-    for record in records:
-        split = str(record.get("split") or "iid")
-        if split == "dirichlet":
-            alphas.add(record.get("dirichlet_alpha"))
-        names[{"iid": "IID", "dirichlet": "Dirichlet"}.get(split, split.replace(BY_COLUMN, "by column "))] = None
-    alpha = f" (alpha {listed(sorted(alphas - {None}))})" if alphas - {None} else ""
-    return f"{listed(names)} split{'s' * (len(names) > 1)}{alpha}"
 
 
 def describe_conditions(records: Iterable[Mapping[str, Any]]) -> str:

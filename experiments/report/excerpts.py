@@ -6,8 +6,8 @@ from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.captions import brief
-from experiments.report.cells import Cell, Table
 from experiments.report.runs import Experiment
 
 

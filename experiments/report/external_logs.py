@@ -21,7 +21,7 @@ from aldsgd.files.rows import read_column
 from aldsgd.records.labels import numbered
 from aldsgd.records.runs import is_stray
 from aldsgd.support.errors import ConfigError, one_line, plain
-from experiments.report.cells import Unit
+from aldsgd.tables.cells import Unit
 from experiments.report.worker_logs import WorkerLog, quantity_of
 
 #: Some forks end the name of the run with two hyphens for one metric, and with one for the others.

@@ -13,10 +13,10 @@ from aldsgd.method.catalogue import GIVEN
 from aldsgd.records.listings import listed_runs, lists
 from aldsgd.support.commands import call, registry, topics
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.cells import Table
 from aldsgd.theory import records
 from aldsgd.training.watching import duration
 from baselines.discovery import METHODS, module_of
-from experiments.report.cells import Table
 from experiments.running.configuration import RunConfig
 
 

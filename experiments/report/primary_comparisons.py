@@ -21,8 +21,8 @@ from aldsgd.support.statistics import (
     position,
     verdict,
 )
-from experiments.report.cells import Cell, Table, points
-from experiments.report.curves import curve
+from aldsgd.tables.cells import Cell, Table, points
+from aldsgd.tables.curves import curve
 from experiments.report.links import where_first_ends
 from experiments.report.runs import Experiment, experiment
 from experiments.shared.rates import OWN_RATES, SHARED

@@ -7,7 +7,7 @@ from pathlib import Path
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import data_conflict
 from aldsgd.support.statistics import Interval, mean_interval
-from experiments.report.cells import Cell, Table, Unit
+from aldsgd.tables.cells import Cell, Table, Unit
 from experiments.report.paper import wording
 from experiments.running.configuration import Planned, RunConfig
 from experiments.study.lookup import find_runs

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from itertools import zip_longest
 from textwrap import fill, shorten, wrap
 
-from experiments.report.cells import Table, is_heading
-from experiments.report.escaping import printable
-from experiments.report.panels import Extent, split_columns
+from aldsgd.tables.cells import Table, is_heading
+from aldsgd.tables.escaping import printable
+from aldsgd.tables.panels import Extent, split_columns
 
 #: What is shown of a table that compares methods, each the first column of that kind.
 SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\bless .*", r"(logical )?MB")

@@ -16,10 +16,11 @@ from aldsgd.records.listings import all_lists, read_experiment
 from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table, Unit, shown_text
+from aldsgd.tables.curves import NAMES, Quantity, Summary
+from aldsgd.tables.words import graph_letters
 from baselines.discovery import METHODS
 from experiments.report import comparison
-from experiments.report.cells import WORKER_COLUMNS, Cell, Table, Unit, shown_text
-from experiments.report.curves import NAMES, Quantity, Summary
 from experiments.report.selections import relabelled
 from experiments.study.results import Row
 
@@ -114,7 +115,7 @@ def log_of_runs(row: Row, metric: str | None = None) -> WorkerLog:
         quantity_of(column, unit.on),
         about,
         dataset=without_folders(first.config)["dataset"],
-        graphs=comparison.graph_letters(first.config),
+        graphs=graph_letters(first.config),
         curve_end=curve_end,
     )
 

@@ -14,10 +14,10 @@ from typing import Any, TextIO
 from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
+from aldsgd.support.garbage import skip_last_collection
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.tracking import opened_files
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
-from experiments.running.garbage import skip_last_collection
 from experiments.running.wrapping import wrapped
 
 _SPEAKER_SECONDS = 10.0

@@ -24,6 +24,7 @@ from aldsgd.records.writer import Busy
 from aldsgd.support import attempt
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
+from aldsgd.support.garbage import importing_torch
 from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.tracking import module_state, source
 from aldsgd.tracking.certified import edits
@@ -43,7 +44,6 @@ from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import lacks_state, start_from_kept_states
 from experiments.running.forecast import Forecast, announce
-from experiments.running.garbage import importing_torch
 from experiments.running.gpus import release_unused_gpus, with_working_gpus
 from experiments.running.options import Execution, launched
 from experiments.running.placement import place

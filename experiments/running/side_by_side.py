@@ -18,6 +18,7 @@ from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
+from aldsgd.support.garbage import importing_torch
 from aldsgd.support.pool import KILLED, Pool, avoid_tqdm_semaphore
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.support.visible_gpus import VISIBLE
@@ -33,7 +34,6 @@ from experiments.running.dispatch import (
 )
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace
-from experiments.running.garbage import importing_torch
 from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
 from experiments.running.placement import Placement

@@ -8,19 +8,13 @@ from aldsgd.data.catalogue import DATASETS, IMAGE_SETS
 from aldsgd.graphs import parse
 from aldsgd.method.schedule import KINDS as SCHEDULES
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.words import COEFFICIENTS
 from aldsgd.tracking.users_modules import of_the_user
 from baselines import discovery
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
-from experiments.study.overrides import (
-    COEFFICIENTS,
-    PAPER_METHODS,
-    Overrides,
-    flag_of,
-    method_name,
-    method_options,
-)
+from experiments.study.overrides import PAPER_METHODS, Overrides, flag_of, method_name, method_options
 
 
 def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial]:

@@ -9,13 +9,14 @@ from typing import Any
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.tables.words import shareable
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder, studies_of
 from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides, as_flags, describe, shareable
+from experiments.study.overrides import Overrides, as_flags, describe
 from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig, store_trials
 from experiments.study.sweep import make_sweep, store_sweep

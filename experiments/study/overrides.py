@@ -1,22 +1,14 @@
 """The settings that a command line changes in a study, and their names in commands and captions."""
 
-import os
 from collections.abc import Mapping
 from typing import Any
 
-from aldsgd.records.keys import without_folders
+from aldsgd.tables.words import COEFFICIENTS, shareable, symbol
 from baselines import discovery
 from experiments.running.configuration import NAMES, RunConfig
 
 #: Changed settings by name: fields of a run, options of methods, and ``methods``, which selects or adds rows.
 Overrides = Mapping[str, Any]
-#: Option of AL-DSGD -> (its flag under the paper's name, what it is).
-COEFFICIENTS = {
-    "c1": ("--w-n", "averaging weight of the best worker, w_N"),
-    "c2": ("--w-tau", "averaging weight of the maximum-degree worker, w_tau"),
-    "p1": ("--lambda-n", "force toward the best worker, lambda_N"),
-    "p2": ("--lambda-tau", "force toward the maximum-degree worker, lambda_tau"),
-}
 #: The names that ``--methods`` has for the paper's four methods.
 PAPER_METHODS = ("dpsgd", "matcha", "aldsgd", "aldsgd_matcha")
 
@@ -37,12 +29,6 @@ def describe(overrides: Overrides) -> str:
     return f"Changed: {', '.join(changes + coefficients)}." if changes or coefficients else ""
 
 
-def shareable(values: Mapping[str, Any]) -> dict[str, Any]:
-    """Return settings with only a file's name in place of each absolute path, for captions and stored commands."""
-    paths = {name: value for name, value in values.items() if isinstance(value, str) and os.path.isabs(value)}
-    return without_folders(values) | {name: os.path.basename(path) for name, path in paths.items()}
-
-
 def flag_of(name: str) -> str:
     return COEFFICIENTS[name][0] if name in COEFFICIENTS else f"--{name.replace('_', '-')}"
 
@@ -58,11 +44,6 @@ def as_flags(values: Mapping[str, Any]) -> list[str]:
         else:
             words += [flag_of(name), "none" if value is None else str(value)]
     return words
-
-
-def symbol(name: str) -> str:
-    """Return the paper's symbol of a coefficient, such as "w_N" for c1. Any other setting keeps its name."""
-    return COEFFICIENTS[name][1].rpartition(", ")[2] if name in COEFFICIENTS else name
 
 
 def method_name(config: RunConfig) -> str:

@@ -15,13 +15,14 @@ from aldsgd.graphs import paper_graph
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.tables.cells import Table
+from aldsgd.tables.words import SPOKEN, listed
 from aldsgd.theory import records
 from aldsgd.theory.bounds import largest_window_step
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
 from aldsgd.theory.windows import WindowSearch
-from experiments.report.captions import PRESETS, SPOKEN, listed
-from experiments.report.cells import Table
+from experiments.report.captions import PRESETS
 from experiments.report.paper.connectivity import schedule_of
 from experiments.report.paper.main_seeds import CONFIGS
 from experiments.report.statements import (

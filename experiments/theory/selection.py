@@ -24,12 +24,12 @@ import numpy as np
 
 from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.support.statistics import mean_interval
+from aldsgd.tables.cells import Cell, Estimate, Table, plus_minus
 from aldsgd.theory import records
 from aldsgd.theory.leaders import README, dpsgd_schedule, matcha_schedule
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.quadratics import Mixer, leader_mixer, simulate
 from aldsgd.theory.selection import LeastSquares, RareClass, agreeing, selection_weights
-from experiments.report.cells import Cell, Estimate, Table, plus_minus
 from experiments.report.statements import Statement, each, gaps, intervals, named, slopes
 from experiments.shared.theory.selection import GROUPS, JUDGES, PARAMETERS, RARE, leading_of
 from experiments.shared.theory_common import Frame, Frames, script

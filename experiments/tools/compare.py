@@ -64,8 +64,9 @@ def main(session: Session) -> None:
     )
     add_style_options(p)
     options = p.parse_args()
+    from aldsgd.plots import sheets
     from experiments.cli.comparing import find_sources, show  # with matplotlib only now, so that --help is quick
-    from figures import sheets, style
+    from figures import style
 
     if options.out is not None:
         style.check_out(options.out)

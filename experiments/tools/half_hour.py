@@ -21,9 +21,9 @@ from pathlib import Path
 from aldsgd.support import attempt
 from aldsgd.support.cache import rename
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.outputs import write_named, write_output
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
-from experiments.shared.outputs import write_named, write_output
 
 TESTS = (
     "tests/workers/test_stacked.py",

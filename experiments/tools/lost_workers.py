@@ -40,8 +40,8 @@ from typing import Any
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import rng
-from experiments.report.cells import Cell, Table
-from experiments.report.layouts import to_markdown
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.layouts import to_markdown
 from experiments.running.command import Session, command
 from experiments.running.options import Parser, positive
 from experiments.tools.bench.hosts import Hosts, hosts

@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from matplotlib.figure import Figure
 
+from aldsgd.plots.sheets import restyled
 from aldsgd.theory.setting import Setting
 from experiments.report.paper import wording
 from experiments.report.paper.connectivity import BASE_ALGORITHMS, predicted_accuracies, schedule_of
@@ -22,7 +23,6 @@ from experiments.study.lookup import load_rows
 from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.graph import draw_schedule, outside_largest_group
-from figures.sheets import restyled
 
 _GRAPHS = {1: "one (A)", 2: "two (A, B)", 3: "three (A, B, C)"}
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from aldsgd.support.errors import amount, plain
-from experiments.shared.outputs import LIST_OF_OUTPUTS, write_output
+from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_output
 
 INDEX = "index.html"
 #: The subfolder for the files that only the page refers to.

@@ -12,15 +12,16 @@ from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.errors import amount
-from experiments.report.cells import WORKER_COLUMNS, is_heading
+from aldsgd.support.forked import run_all
+from aldsgd.support.outputs import write_output
+from aldsgd.tables.cells import WORKER_COLUMNS, is_heading
+from aldsgd.tables.escaping import printable
+from aldsgd.tables.layouts import numbered_title
 from experiments.report.claim_verdicts import finding
-from experiments.report.escaping import printable
-from experiments.report.layouts import join_tables, numbered_title
+from experiments.report.layouts import join_tables
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.paper.wording import signed
-from experiments.shared.forked import run_all
-from experiments.shared.outputs import write_output
 from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study
 from figures.common import holds_committed_runs

@@ -9,29 +9,31 @@ from importlib import import_module
 from pathlib import Path
 from typing import NamedTuple
 
+from aldsgd.plots import source_data
+from aldsgd.plots.sheets import restyled
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call, find
 from aldsgd.support.errors import ConfigError, plain
-from experiments.report.cells import Table
+from aldsgd.support.outputs import write_output
+from aldsgd.tables.cells import Table
+from aldsgd.tables.layouts import to_csv
 from experiments.report.claim_verdicts import QUESTIONS, Question
-from experiments.report.layouts import to_csv, to_latex
+from experiments.report.layouts import to_latex
 from experiments.report.paper import wording
 from experiments.report.paper.effect import effect_name, effect_table, values_text
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
-from experiments.shared.outputs import write_output
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 from experiments.study.sweep import Sweep
-from figures import source_data, style
+from figures import style
 from figures.catalogue import draw_functions, save_figures
 from figures.page.folder import ASSETS
 from figures.paper.common import paper_sheet
 from figures.paper.effect import save_effect
-from figures.sheets import restyled
 from figures.worker_curves import draw_logs
 
 _PHONE_DPI = 250

@@ -13,10 +13,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.plots import source_data
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import mean_interval
+from aldsgd.tables.words import listed, span
 from baselines.discovery import variant_of
-from experiments.report.captions import listed, span
 from experiments.report.missing import training_hint_for, warn_of_missing_runs
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
@@ -28,7 +29,7 @@ from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row, describe_missing
-from figures import source_data, style
+from figures import style
 from figures.style import ends, within_percent
 
 MARKERS_PER_CURVE = 5

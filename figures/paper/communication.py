@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
+from aldsgd.plots import source_data
 from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (
     byte_unit,
@@ -22,7 +23,7 @@ from experiments.report.paper.communication import (
 from experiments.report.paper.convergence import mean_accuracy, network_curve, worst_accuracy
 from experiments.study.measures import bytes_sent
 from experiments.study.results import Results, Row
-from figures import source_data, style
+from figures import style
 from figures.paper.common import (
     ACCURACY,
     PaperFigure,

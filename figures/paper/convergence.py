@@ -11,10 +11,11 @@ from matplotlib.figure import Figure
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
+from aldsgd.plots import sheets
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import common_epochs, curve_note, worst_accuracy, worst_loss
 from experiments.study.results import Results, Row
-from figures import sheets, style
+from figures import style
 from figures.paper.common import (
     ACCURACY,
     PaperFigure,

@@ -14,12 +14,13 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.transforms import ScaledTranslation
 
+from aldsgd.plots import source_data
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import effect as text
 from experiments.study.measures import VALUES
 from experiments.study.results import Row
 from experiments.study.sweep import Outcome, Series, Sweep
-from figures import source_data, style
+from figures import style
 from figures.paper.common import finish_panels, look_of, paper_sheet, source_rows
 from figures.style import ends
 

@@ -5,6 +5,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
+from aldsgd.plots import source_data
 from experiments.report.paper import wording
 from experiments.report.paper.connectivity import predicted_gain
 from experiments.report.paper.main_result import ANNOUNCED
@@ -13,7 +14,7 @@ from experiments.report.paper.sparsity import num_edges
 from experiments.shared.scales import LEVELS
 from experiments.shared.trials import AUTHORS
 from experiments.study.results import Results, Row
-from figures import source_data, style
+from figures import style
 from figures.paper.common import GAIN, METHOD, add_caption, finish_panels, look_of, record_gain
 from figures.style import ends
 

@@ -16,7 +16,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run
-from experiments.report.captions import listed
+from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, curve_note, late_epochs, worst_accuracy
 from experiments.report.paper.dips import describe_dip

@@ -9,7 +9,7 @@ from matplotlib.figure import Figure
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.captions import listed
+from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.main_seeds import pooled
 from experiments.report.paper.sparsity import num_edges, series

@@ -4,11 +4,12 @@ import pandas as pd
 from matplotlib.artist import Artist
 from matplotlib.figure import Figure
 
+from aldsgd.plots import source_data
 from experiments.report.paper import wording
 from experiments.report.paper.communication import target_accuracy
 from experiments.report.paper.convergence import mean_accuracy
 from experiments.report.paper.full_size_curves import Levels, describe_levels, require_levels
-from figures import source_data, style
+from figures import style
 from figures.common import figure
 from figures.paper.common import ACCURACY, finish_panels, line_style, record_curve
 

@@ -7,11 +7,12 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.plots import source_data
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import MIN_PAIRS, verdict
 from experiments.report.paper import wording
 from experiments.report.paper.leader_effects import Effect, find_effects
-from figures import source_data, style
+from figures import style
 from figures.common import figure
 from figures.paper.common import GAIN
 from figures.style import ends

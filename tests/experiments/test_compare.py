@@ -10,17 +10,18 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from aldsgd.plots.curves import curve_looks
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.cli import comparing
 from experiments.report.comparison import compared, runs_of
-from experiments.report.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.report.links import first_reached, mean_at
 from experiments.report.selections import latest, parse_fields, select
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
 from figures import style
-from figures.compare import curve_looks, draw_comparison
+from figures.compare import draw_comparison
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import run_of
 

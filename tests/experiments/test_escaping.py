@@ -9,9 +9,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
-from experiments.report.cells import Table
-from experiments.report.escaping import escape_formula, escape_paragraph
-from experiments.report.layouts import to_csv, to_latex, to_markdown, to_terminal
+from aldsgd.tables.cells import Table
+from aldsgd.tables.escaping import escape_formula, escape_paragraph
+from aldsgd.tables.layouts import to_csv, to_markdown
+from experiments.report.layouts import to_latex, to_terminal
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 
 PARSER = MarkdownIt("commonmark").enable(["table", "strikethrough"])

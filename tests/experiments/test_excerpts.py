@@ -7,8 +7,8 @@ import pytest
 
 import paper_tables
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.layouts import to_csv
 from experiments.report.excerpts import EXCERPTS
-from experiments.report.layouts import to_csv
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 table = cache(paper_tables.table)

@@ -9,9 +9,9 @@ import pytest
 
 import paper_tables
 from aldsgd.records.listings import names
-from experiments.report.captions import for_print
-from experiments.report.cells import Table
-from experiments.report.latex_tables import figure_caption, to_latex
+from aldsgd.tables.cells import Table
+from aldsgd.tables.latex_tables import figure_caption, to_latex
+from aldsgd.tables.words import for_print
 from experiments.report.named import others
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 from tests.helpers.studies import PAPER_OUTPUTS

@@ -10,7 +10,7 @@ from pkgutil import resolve_name
 import pytest
 
 import paper_tables
-from experiments.report.layouts import to_csv, to_markdown
+from aldsgd.tables.layouts import to_csv, to_markdown
 from experiments.report.named import TABLES, table
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -9,13 +9,12 @@ import pytest
 
 import paper_tables
 import theory_report
-from aldsgd.support import cache
+from aldsgd.plots import source_data
+from aldsgd.support import cache, outputs
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_beside, write_output
 from aldsgd.workers.saved_models import save_models
-from experiments.cli.output import write_beside
-from experiments.shared import outputs
-from experiments.shared.outputs import LIST_OF_OUTPUTS, write_output
-from figures import source_data, style
+from figures import style
 from figures.page.folder import replace_page
 from tests.helpers.calling import files
 

@@ -11,8 +11,8 @@ import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval
+from aldsgd.tables.cells import Estimate
 from baselines.discovery import VARIANTS
-from experiments.report.cells import Estimate
 from experiments.report.claims import Measure, judge
 from experiments.report.named import Numbers
 from experiments.report.primary_comparisons import (

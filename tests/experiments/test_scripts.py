@@ -25,12 +25,12 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support import choices
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.curves import UNITS
 from aldsgd.workers import models, optimizer
 from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
 from experiments import quickstart, run
-from experiments.report.curves import UNITS
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution, parser
 from experiments.running.run_options import configuration, run_parser

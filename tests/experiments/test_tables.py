@@ -18,11 +18,11 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
+from aldsgd.tables.cells import Estimate, Table, Unit, number, plus_minus
+from aldsgd.tables.latex_tables import latex
+from aldsgd.tables.layouts import to_csv, to_markdown
 from baselines.discovery import VARIANTS
-from experiments.report.cells import Estimate, Table, Unit, number, plus_minus
 from experiments.report.columns import Column, Line, base_algorithm, by_label, itself, versus
-from experiments.report.latex_tables import latex
-from experiments.report.layouts import to_csv, to_markdown
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures.common import script

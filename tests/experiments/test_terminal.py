@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 import paper_tables
-from experiments.report.cells import Table
+from aldsgd.tables.cells import Table
 from experiments.report.named import table as named
 from experiments.report.terminal import LINK, to_terminal
 from experiments.tools import compare

@@ -10,8 +10,8 @@ import pandas as pd
 import pytest
 
 from aldsgd import ConfigError
+from aldsgd.tables.curves import Summary
 from experiments.convergence import STUDY
-from experiments.report.curves import Summary
 from experiments.report.external_logs import external_logs
 from experiments.report.worker_logs import describe_logs, final_table, read_csv_log
 from experiments.running.configuration import RunConfig

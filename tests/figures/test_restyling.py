@@ -10,9 +10,10 @@ from matplotlib.colors import to_rgb
 from matplotlib.text import Text
 
 from aldsgd import ConfigError
+from aldsgd.plots import sheets
 from baselines.discovery import SPARE
 from experiments import communication, convergence
-from figures import sheets, style
+from figures import style
 from figures.all import draw
 from figures.common import script
 from tests.helpers.studies import PAPER_OUTPUTS, run_study

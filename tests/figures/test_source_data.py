@@ -11,7 +11,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from experiments.report.layouts import to_csv, to_latex
+from aldsgd.tables.layouts import to_csv
+from experiments.report.layouts import to_latex
 from experiments.study.catalogue import load_study
 from figures import style
 from tests.helpers.plotted import assert_shows

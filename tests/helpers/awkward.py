@@ -1,6 +1,6 @@
 """Names that a user might choose and that mean something to Markdown, HTML, LaTeX or a spreadsheet."""
 
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 
 AWKWARD_NAMES = [
     "run <old> $a$ __b__",

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 from scipy import stats
 
-from figures.source_data import panel_letter
+from aldsgd.plots.source_data import panel_letter
 from figures.style import caption_of
 
 HORIZONTAL = {"epoch": "epoch", "epochs": "epoch", "worker": "worker", "sent (GB)": "gigabytes_sent"}

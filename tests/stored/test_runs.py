@@ -32,11 +32,11 @@ from aldsgd.graphs import ring
 from aldsgd.records.listings import load_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
+from aldsgd.tables.headings import shown_label
 from aldsgd.training.resuming import checkpoint
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.resuming.restoring import newest_snapshot
 from experiments import convergence, quickstart, run
-from experiments.report.headings import shown_label
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.studies import run_study

@@ -1,7 +1,7 @@
 """What each part of AL-DSGD adds to the final accuracy."""
 
 from aldsgd.records.listings import MissingRuns
-from experiments.report.cells import Cell, Label, Table
+from aldsgd.tables.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import gain_cells, result_cells
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, is_variant

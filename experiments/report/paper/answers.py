@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from aldsgd.support.commands import call
-from experiments.report.cells import Table
+from aldsgd.tables.cells import Table
 from experiments.report.paper import further_seeds, rules
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.full_size_curves import judge_bytes, judge_speed

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import listed
-from experiments.report.cells import Table
+from aldsgd.tables.cells import Table
+from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.full_size import MATCHA, ON_MATCHA
 from experiments.report.paper.main_seeds import exceeds

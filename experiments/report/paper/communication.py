@@ -4,8 +4,8 @@ import math
 from functools import partial
 
 from aldsgd.records.runs import Run
-from experiments.report.captions import listed
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.words import listed
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
 from experiments.report.paper.workers import ACCURACIES, gain_cells

@@ -6,7 +6,7 @@ from functools import partial
 import numpy as np
 
 from aldsgd.records.runs import Run
-from experiments.report.cells import Table
+from aldsgd.tables.cells import Table
 from experiments.report.paper import wording
 from experiments.study.results import Results, Row
 

@@ -3,7 +3,7 @@
 from functools import partial
 from statistics import fmean
 
-from experiments.report.captions import listed
+from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import (
     Curve,

@@ -8,13 +8,12 @@ from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import describe_runs, listed, span
-from experiments.report.cells import Cell, Estimate, Label, Table, Unit
-from experiments.report.conditions import describe_split, rounding_note
+from aldsgd.tables.cells import Cell, Estimate, Label, Table, Unit
+from aldsgd.tables.words import describe_runs, describe_split, listed, shareable, span, symbol
+from experiments.report.conditions import rounding_note
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
 from experiments.study.measures import VALUES
-from experiments.study.overrides import shareable, symbol
 from experiments.study.results import Row, describe_missing
 from experiments.study.sweep import CODE, Outcome, Series, Sweep
 

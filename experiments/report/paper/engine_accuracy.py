@@ -11,7 +11,7 @@ from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import mean_interval, paired_interval
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.paper import wording
 
 

@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.support.statistics import Interval, over_seeds
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.links import target_of
 from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_to_reach

@@ -9,7 +9,7 @@ from statistics import fmean
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from aldsgd.support.statistics import Interval, mean_interval
-from experiments.report.captions import span
+from aldsgd.tables.words import span
 from experiments.report.paper import wording
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
 from experiments.report.paper.main_seeds import CONFIGS, FURTHER_SEEDS, MainSeeds

@@ -8,9 +8,9 @@ from statistics import fmean
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
-from experiments.report.captions import listed
-from experiments.report.cells import Cell, Table
-from experiments.report.headings import MODELS
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.headings import MODELS
+from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_to_reach, bytes_to_stay, target_accuracy
 from experiments.report.paper.full_size import FullSizeRuns, count_seeds, describe_setting

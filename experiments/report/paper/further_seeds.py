@@ -5,7 +5,7 @@ from collections.abc import Callable
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
-from experiments.report.captions import listed
+from aldsgd.tables.words import listed
 from experiments.report.paper import rules, wording
 from experiments.report.paper.main_seeds import DEVICE_TOLERANCE, MainSeeds, exceeds
 from experiments.report.paper.rules import Verdict

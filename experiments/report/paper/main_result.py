@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from experiments.report.cells import Cell, Label, Table
+from aldsgd.tables.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.main_seeds import split_by_device
 from experiments.report.paper.workers import SUBJECT, gain_cells, worker_line

@@ -3,7 +3,7 @@
 import math
 
 from aldsgd.support.statistics import LEVEL, holm, p_value
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.paper import wording
 from experiments.study.results import Results
 

@@ -4,7 +4,7 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
-from experiments.report.captions import listed
+from aldsgd.tables.words import listed
 from experiments.report.paper.full_size import FullSizeRuns, count_seeds, mean_by_group_size
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.paper.main_seeds import exceeds

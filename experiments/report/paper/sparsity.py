@@ -1,7 +1,7 @@
 """Final accuracy against the total degree of the communication graph."""
 
 from aldsgd.graphs import parse
-from experiments.report.cells import Label, Table
+from aldsgd.tables.cells import Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.main_seeds import pooled
 from experiments.running.configuration import RunConfig

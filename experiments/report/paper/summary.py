@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.records.runs import Run
-from experiments.report.captions import listed, span
-from experiments.report.cells import Cell, Label, Table
+from aldsgd.tables.cells import Cell, Label, Table
+from aldsgd.tables.words import listed, span
 from experiments.report.paper import further_seeds, wording
 from experiments.report.paper.dips import describe_dip
 from experiments.report.paper.full_size import FullSizeRuns, describe_setting, mean_by_group_size

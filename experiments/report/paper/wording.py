@@ -7,8 +7,8 @@ from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import capitalized, listed, plain_name, precision_note, span
-from experiments.report.cells import Cell, Estimate, Label, Table, scaled
+from aldsgd.tables.cells import Cell, Estimate, Label, Table, scaled
+from aldsgd.tables.words import capitalized, listed, plain_name, precision_note, span
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial, is_variant
 from experiments.study.overrides import PAPER_METHODS, method_name

@@ -3,7 +3,7 @@
 from functools import partial
 
 from aldsgd.records.runs import Run
-from experiments.report.cells import WORKER_COLUMNS, Cell, Table
+from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table
 from experiments.report.paper import wording
 from experiments.study.results import Measure, Results, Row
 
@@ -36,7 +36,7 @@ def worker_line(results: Results, row: Row) -> wording.Line:
     """Return a line of the tables of ``final_accuracy``, ``main_result`` and ``baseline_audit``.
 
     A further column is one more entry, such as ``"consensus": mean_only(row.interval("consensus"))`` with ``mean_only``
-    from ``experiments.report.cells``. ``experiments.study.measures.VALUES`` has the names of the measures.
+    from ``aldsgd.tables.cells``. ``experiments.study.measures.VALUES`` has the names of the measures.
     """
     workers = {str(worker): wording.estimate(row.interval(one_worker(worker))) for worker in range(row.config.workers)}
     return {**wording.row_head(row), **workers, **result_cells(results, row)}

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 from experiments.running.configuration import RunConfig
 from experiments.running.cost import ONE_GPU, by_dataset, cost_on, jobs_of
 from experiments.running.estimate import HOUR, rounded

@@ -1,7 +1,7 @@
 """The table of a learning-rate search, and the rule that picks its best run."""
 
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.captions import caption, samples
-from experiments.report.cells import Cell, Table
 from experiments.report.runs import require_runs
 from experiments.shared.rates import LONGER
 from experiments.study.results import Results

@@ -4,7 +4,7 @@ import csv
 from pathlib import Path
 
 from aldsgd.support.commands import call
-from experiments.report.cells import Cell, Table
+from aldsgd.tables.cells import Cell, Table
 
 
 def speed_table(root: Path) -> Table:

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from aldsgd.support.statistics import Interval
+from aldsgd.tables.cells import Table
 from aldsgd.theory import records
-from experiments.report.cells import Table
 from experiments.report.statements import (
     CONFIRMED,
     LED,

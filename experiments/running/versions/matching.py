@@ -18,9 +18,9 @@ from aldsgd.records.inputs import MODULES, OUTPUT, VALUES, Inputs, is_file, is_s
 from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import digest
+from aldsgd.support.garbage import importing_torch
 from aldsgd.tracking import opened_files
 from experiments.running.configuration import RunConfig
-from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
 from experiments.running.record import named_code
 from experiments.running.versions.edits import methods_in, parts_decided_by

@@ -1,7 +1,7 @@
 """The table that the studies on choosing leaders share."""
 
 from aldsgd.support.statistics import Interval, mean_by_seed, over_seeds
-from experiments.report.cells import Cell
+from aldsgd.tables.cells import Cell
 from experiments.report.columns import EPOCHS, MEGABYTES, RATE, SECONDS, Column, Line, beside_dpsgd, versus
 from experiments.report.runs import REFERENCE
 from experiments.study.results import Results, Row

@@ -11,7 +11,7 @@ import numpy as np
 
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
-from experiments.report.cells import Cell, number
+from aldsgd.tables.cells import Cell, number
 from experiments.report.columns import Column, Line, by_label
 from experiments.report.links import first_reached, model_bytes, seconds_on, target_of
 from experiments.shared.rates import at_own_rates

@@ -18,8 +18,8 @@ from pathlib import Path
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import paired_by_seed, position
+from aldsgd.tables.cells import PERCENT, Cell, Table, points
 from experiments.report.captions import brief, caption
-from experiments.report.cells import PERCENT, Cell, Table, points
 from experiments.report.columns import AT_RATES, LESS_RELEASED, Column, beside_dpsgd
 from experiments.report.runs import LED, REFERENCE, Experiment, experiment
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate

@@ -23,8 +23,8 @@ The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus 
 from aldsgd.support.commands import call
 from aldsgd.support.installation import folder
 from aldsgd.support.statistics import MIN_PAIRS, Interval, position
+from aldsgd.tables.cells import Cell, Table, mean_only, points
 from experiments.report.captions import caption, title_of, words
-from experiments.report.cells import Cell, Table, Unit, mean_only, points
 from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
 from experiments.shared.setups.paper import LONG_SEEDS, MARGIN, islands
 from experiments.study.measures import VALUES, Measure, without_workers
@@ -114,7 +114,7 @@ def table(results: Results) -> Table:
     if not results.has_runs:
         command = call("main_result", "--preset", results.name.partition(".")[2] or "mid", "--details", "--data", "DIR")
         return Table.of(f"{results.name}: not measured; `{command}` trains these runs.", [], is_markdown=True)
-    record, unit = results.first.row.record, Unit.of(results)
+    record, unit = results.first.row.record, results.unit
     apart = min(islands({**record, "graphs": 1}), key=len)
     names = " and ".join(map(str, apart))
     measures = {

@@ -6,8 +6,8 @@ This tests claim C5. Preset mid uses the small CNN at two levels, with tuned lea
 from itertools import product
 
 from aldsgd.support.errors import amount
+from aldsgd.tables.cells import UNKNOWN, Cell, Table, mean_only
 from experiments.report.captions import caption, title_of, words
-from experiments.report.cells import UNKNOWN, Cell, Table, Unit, mean_only
 from experiments.report.runs import LED, REFERENCE, require_runs
 from experiments.shared.rates import own_rate
 from experiments.shared.scales import CIFAR10, LEVELS, MID_CNN, MID_SEEDS, Entry
@@ -37,7 +37,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def table(results: Results) -> Table:
     """Return a line for each level and number of graphs, which separates the effects of leaders and of rotation."""
     require_runs(results)
-    unit, rows = Unit.of(results), []
+    unit, rows = results.unit, []
     families = [family for family in COMPARED if results.select(family=family)]
     for graph, num_graphs in product(results.field("graph"), sorted(results.field("graphs"))):
         runs = {family: results.select(graph=graph, graphs=num_graphs, family=family) for family in COMPARED}

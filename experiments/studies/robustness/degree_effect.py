@@ -19,7 +19,7 @@ import numpy as np
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
-from experiments.report.cells import Cell, Estimate, plus_minus, scaled
+from aldsgd.tables.cells import Cell, Estimate, plus_minus, scaled
 from experiments.report.columns import Column, Line, by_label
 from experiments.running.record import graph_of
 from experiments.running.script import script

@@ -22,8 +22,8 @@ ranking may or may not change with the learning rate.
 Cost: one CPU core; 460 runs of about 3 s, 25 minutes in total.
 """
 
+from aldsgd.tables.cells import Cell, Table
 from experiments.report.captions import caption, words
-from experiments.report.cells import Cell, Table, Unit
 from experiments.report.runs import REFERENCE, require_runs
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
@@ -57,7 +57,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def table(runs: Results) -> Table:
     """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
     require_runs(runs)
-    unit, rates = Unit.of(runs), runs.where(lambda row: sweep_of(row.record) == "lr")
+    unit, rates = runs.unit, runs.where(lambda row: sweep_of(row.record) == "lr")
     tried = {variant: rates.select(variant=variant) for variant in rates.variants}
     best = {variant: own.best("mean") for variant, own in tried.items()}
     rows = [

@@ -6,6 +6,7 @@ list, unchanged, is replaced. The list holds no names, because the folder may be
 
 import hashlib
 import sys
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -40,6 +41,13 @@ def write_output(path: Path, content: bytes, advice: str = _ADVICE) -> Path:
     if reason:
         print(f"warning: {plain(str(path))} {reason}; wrote {plain(written.name)} beside it", file=sys.stderr)
     return written
+
+
+def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
+    """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
+    tables = [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]
+    beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".caption.tex", ".source.csv")]
+    return [*figures, *filter(is_output, beside), *tables]
 
 
 def is_output(path: Path) -> bool:

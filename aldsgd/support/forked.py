@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from experiments.running.garbage import skip_last_collection
+from aldsgd.support.garbage import skip_last_collection
 
 #: Each process reads the logs that it needs, so more of them mostly repeat that work.
 MOST_PROCESSES = 6

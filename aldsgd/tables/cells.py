@@ -7,11 +7,11 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
-from experiments.report.escaping import printable
-from experiments.report.headings import default_heading, shown_label
-from experiments.study.results import Results
+from aldsgd.tables.escaping import printable
+from aldsgd.tables.headings import default_heading, shown_label
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -214,16 +214,16 @@ class Unit:
     on: str = field(default="test", compare=False)
 
     @classmethod
-    def of(cls, results: Results) -> "Unit":
-        """Return the unit of the runs' first metric. Raises ConfigError if they do not share it."""
-        runs = [run for *_, run in results]
+    def of(cls, rows: Sequence[Mapping[int, Run]]) -> "Unit":
+        """Return the unit of the first metric of rows (seed -> run). Raises ConfigError if they do not share it."""
+        runs = [run for row in rows for run in row.values()]
         metric, *others = dict.fromkeys(run.metrics[0] for run in runs) or ["accuracy"]
         if others:
             raise ConfigError(
                 f"runs of {' and of '.join([metric, *others])} cannot share a table: list them separately"
             )
         on = dict.fromkeys("validation" if run.config.get("validation") else "test" for run in runs)
-        seeds = max((len(row.runs) for row in results.rows), default=0)
+        seeds = max(map(len, rows), default=0)
         return cls(metric, all(run.higher_is_better(metric) for run in runs), seeds, " and ".join(on) or "test")
 
     @property

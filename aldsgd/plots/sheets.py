@@ -22,8 +22,8 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.text import Annotation
 
+from aldsgd.plots.widths import PAGE_WIDTH, WIDTH_RANGE
 from aldsgd.support.errors import ConfigError, one_line, plain
-from figures.options import PAGE_WIDTH, WIDTH_RANGE
 
 SMALLEST = 6.5  # points: no text is smaller, unless the user asks for it
 RC = {

@@ -15,10 +15,10 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, groupby, takewhile
 
-from experiments.report.captions import for_print
-from experiments.report.cells import Table, holds_text, is_heading
-from experiments.report.escaping import latex_character, printable
-from experiments.report.panels import Extent, split_columns
+from aldsgd.tables.cells import Table, holds_text, is_heading
+from aldsgd.tables.escaping import latex_character, printable
+from aldsgd.tables.panels import Extent, split_columns
+from aldsgd.tables.words import for_print
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
 PAGE_WIDTH = 6.5

@@ -8,8 +8,8 @@ import numpy as np
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError, amount
-from experiments.report.cells import Unit
-from experiments.report.headings import MODELS
+from aldsgd.tables.cells import Unit
+from aldsgd.tables.headings import MODELS
 
 #: Axis -> its unit.
 UNITS = {"epochs": "epochs", "bytes": "logical bytes", "time": "modelled seconds"}

@@ -9,9 +9,9 @@ from typing import Any
 
 from matplotlib.colors import to_rgb
 
+import aldsgd.baselines.discovery as discovery
+from aldsgd.baselines.discovery import MARKERS, SPARE, VARIANTS, variant_of
 from aldsgd.method.catalogue import Look
-from baselines import discovery
-from baselines.discovery import MARKERS, SPARE, VARIANTS, variant_of
 
 #: Methods whose catalogue entry has no look. Their position here decides it, so add new ones at the end.
 #: Methods that appear in one figure are neighbours in this list, which gives them different colours and markers.

@@ -1,0 +1,1 @@
+"""The style of figures, and how they are saved. The package ``figures`` draws those of the experiments with it."""

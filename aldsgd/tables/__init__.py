@@ -1,0 +1,1 @@
+"""Tables of results: their cells, the names that readers see, and their layouts as Markdown, LaTeX and CSV."""

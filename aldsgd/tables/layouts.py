@@ -1,0 +1,102 @@
+"""A table as text: Markdown, or comma-separated numbers."""
+
+import csv
+import math
+import re
+from typing import Any
+
+from aldsgd.support.statistics import Interval
+from aldsgd.tables.cells import Cell, Estimate, Table, holds_text, is_heading
+from aldsgd.tables.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph, printable
+
+
+def _marked_up_cells(line: list[str]) -> list[str]:
+    """Escape only the bars, which end a cell, and what looks like an HTML tag, which would not be shown."""
+    return [re.sub(r"(`[^`]*`)|<(?=[a-zA-Z/])", lambda m: m[1] or r"\<", cell).replace("|", r"\|") for cell in line]
+
+
+def _markdown_cells(line: list[str]) -> list[str]:
+    cells = [f"**{escape_markdown(line[0][2:-2])}**", *line[1:]] if is_heading(line) else map(escape_markdown, line)
+    return [cell.replace("|", r"\|") for cell in cells]
+
+
+def numbered_title(table: Table, number: int, name: str) -> str:
+    """Return "Table 2. Title" for one of several tables. ``name`` stands in for a missing title."""
+    return f"Table {number}. {table.title or name}"
+
+
+def to_markdown(table: Table, title: str = "") -> str:
+    """Return a table below its title and its caption. ``title`` replaces the table's own."""
+    lines = list(map(_marked_up_cells if table.is_markdown else _markdown_cells, table.text))
+    width = [max(map(len, column)) for column in zip(*lines, strict=True)]
+    # Text is aligned to the left, and numbers to the right.
+    left = [index == 0 or holds_text(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]
+    rule = ["-" * w if to_left else "-" * (w - 1) + ":" for w, to_left in zip(width, left, strict=True)]
+    padded = [
+        [cell.ljust(w) if to_left else cell.rjust(w) for cell, w, to_left in zip(line, width, left, strict=True)]
+        for line in lines
+    ]
+    title = title or table.title
+    heading = f"**{escape_markdown(title)}**\n\n" if title else ""
+    caption = table.caption if table.is_markdown else escape_paragraph(table.caption)
+    rows = ("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])
+    notes = ["", escape_paragraph(table.notes)] if table.notes else []
+    return "\n".join([heading + caption, "", *rows, *notes])
+
+
+def _with_name_columns(table: Table) -> Any:
+    """Return the rows, without those that only name a block.
+
+    Added columns give each row's ``block``, and the names that a reader sees if these differ from the stored ones.
+    """
+    import pandas as pd
+
+    rows, shown = table.rows, pd.DataFrame(table.text[1:], table.rows.index, table.rows.columns)
+    headings = rows.apply(lambda line: isinstance(line.iloc[0], str) and is_heading(line.tolist()), axis=1)
+    names = "method" if "method" in rows else rows.columns[0]
+    if (shown[names] != rows[names].map(str).map(printable))[~headings].any():
+        rows = rows.assign(shown_name=shown[names])
+    if headings.any():
+        block, shown_block = (each.iloc[:, 0].where(headings).str[2:-2].ffill().fillna("") for each in (rows, shown))
+        rows = rows.assign(shown_block=shown_block) if (block != shown_block).any() else rows
+        rows = rows.assign(block=block)
+    return rows[~headings]
+
+
+def _comment(table: Table) -> str:
+    """Return the caption, followed by the headings that a reader sees in place of the names of columns."""
+    renamed = [f"{title} is shown as {table.shown[title]}" for title in table.rows if title in table.shown]
+    caption = f"{table.caption} {table.notes}" if table.notes else table.caption
+    return f"{caption} Columns: {'; '.join(renamed)}." if renamed else caption
+
+
+def to_csv(table: Table) -> str:
+    """Comma-separated numbers below one comment line with the caption: ``pandas.read_csv(f, comment="#")``.
+
+    An interval has the columns mean, low, high and n, blank where nothing was measured; text beside it has its own.
+    The headings of a table's blocks become a last column, ``block``. Text that a spreadsheet would take for a formula
+    begins with an apostrophe.
+    """
+    import pandas as pd
+
+    columns: dict[str, list] = {}
+    for name, cells in _with_name_columns(table).items():
+        values = [cell.value if isinstance(cell, Cell) else cell for cell in cells]
+        if any(isinstance(cell, Estimate) for cell in cells):
+            for part in ("mean", "low", "high", "n"):
+                columns[f"{name}, {part}"] = [written(getattr(value, part, None)) for value in values]
+            values = [None if isinstance(value, Interval) else value for value in values]
+            if not any(values):
+                continue
+        columns[name] = list(map(written, values))
+    # An integer column with blanks must not become one of floats.
+    frame = pd.DataFrame(columns, dtype=object).rename(columns=escape_formula)
+    text = frame.to_csv(index=False, lineterminator="\n")
+    if "#" in text or ";" in text:  # between quotes, they begin no comment and separate no cells
+        text = frame.to_csv(index=False, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC)
+    return f"# {escape_comment(_comment(table))}\n{text}".rstrip("\n")
+
+
+def written(value: Any) -> Any:
+    """A value of a CSV: blank where there is none, nan where training diverged or one seed has no interval."""
+    return "nan" if isinstance(value, float) and math.isnan(value) else escape_formula(value)
