@@ -7,9 +7,7 @@ This folder holds the paper's baselines and two references, all-reduce and no co
    ``aldsgd/__init__.py`` and from this file.
 2. Write the equation in NumPy in ``tests/helpers/equations/``, and add a run to ``tests/helpers/compared.py``.
 3. Run ``python -m experiments.tools.check --write results/reference``, and certify the file (CONTRIBUTING.md).
-4. List it in ``experiments/studies/other_methods/field.py``, enter the result of ``experiments.searches.field_rates``
-   in ``experiments/shared/rates.csv``, and train ``experiments.studies.other_methods.field``.
-5. Run ``make api tables lint test``.
+4. Run ``make api tables lint test``.
 
 The library imports these files as ``aldsgd.baselines.NAME``, because ``baselines`` may be a package of the user's. They
 therefore import each other with relative imports. ``baselines.NAME`` is a second name for the same module.

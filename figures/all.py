@@ -1,4 +1,4 @@
-"""Draw every figure that the recorded results allow: those of the experiments, the theory and the benchmarks.
+"""Draw every figure that the recorded results allow: those of the experiments and of the theory.
 
 python -m figures.all                                     all figures, into my_figures
 python -m figures.all --paper                             the paper's six figures
@@ -41,12 +41,8 @@ ON_REQUEST = (*SEARCHES, "paper_grid")
 
 def recorded(results: Path) -> list[str]:
     """Return the name of everything that has results to draw. Raises ConfigError if there is nothing."""
-    # These have no list of runs: theory scripts and benchmarks.
-    unlisted = [
-        name
-        for name, entry in registry().items()
-        if entry.figures and (records.described(results, name) or (results / "bench" / f"{name}.csv").is_file())
-    ]
+    # The theory scripts have no list of runs.
+    unlisted = [name for name, entry in registry().items() if entry.figures and records.described(results, name)]
     try:
         listed = [study.output for study in recorded_studies(results)]
     except ConfigError:
@@ -54,10 +50,8 @@ def recorded(results: Path) -> list[str]:
             raise
         listed = []
     # These are computed from the runs of other experiments.
-    derived = {"tuning_debt": "referee" in listed}
     has_mid = any("mid" in lists(results, name) for name in ("paper_final_accuracy", "final_accuracy"))
-    derived["leader_effects"] = derived["group_size"] = has_mid
-    derived["full_size_curves"] = bool(load_levels(results))
+    derived = {"leader_effects": has_mid, "group_size": has_mid, "full_size_curves": bool(load_levels(results))}
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 
@@ -95,7 +89,7 @@ def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
     studies = [study for study in studies_of(name) or [study_named(name)] if study.load(results).has_runs]
-    if not studies:  # theory scripts, benchmarks and derived figures have no runs of their own
+    if not studies:  # theory scripts and derived figures have no runs of their own
         available = recorded(results)
         _, source = _registered_figures().get(name, (None, None))
         if name not in available and source not in available:

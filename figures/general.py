@@ -5,7 +5,7 @@ Otherwise each column gets a panel.
 """
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,10 +14,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, ScalarFormatter
 
-from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Table
-from experiments.report import named
 from experiments.report.captions import spoken
 from experiments.report.columns import ENDS, filled, methods
 from experiments.report.runs import require_runs
@@ -25,7 +23,7 @@ from experiments.report.tables.searches import chosen
 from experiments.study.definition import Study
 from experiments.study.results import Results
 from figures import style
-from figures.common import beyond, figure, finish
+from figures.common import beyond, finish
 
 MOST_ACROSS = 4
 #: Inches for a line of text, and for the ticks and the space around a panel.
@@ -185,16 +183,3 @@ def draw(study: Study, results: Path, out: Path, width: float = style.PAGE_WIDTH
     recorded = study.load(results, preset or None)
     require_runs(recorded)
     return save(study, recorded, out / (f"{study.output}.{preset}" if preset else study.output), width)
-
-
-def table_figure(name: str, *columns: str, unit: str = "", rows: slice = slice(None)) -> Callable[..., list[Path]]:
-    """Return the function that draws some columns and rows of a table which has no list of runs."""
-
-    @figure(name, lambda folder, _: named.table(name, folder))
-    def draw(table: Table) -> Figure:
-        table = table._replace(rows=table.rows[rows], to_plot=columns)
-        if not table.plotted:
-            raise MissingRuns(f"{name}: {table.caption}")
-        return plot(table, Results("", []), unit=unit)
-
-    return draw

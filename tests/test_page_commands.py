@@ -50,9 +50,7 @@ NOT_RUN = {
     r"--certify|--write ": "rewrites the certificate or the reference; tests/baselines/test_reference.py",
     r"run OPTIONS|theory\.constants|paper --data DIR --download": "trains the paper's network for hours",
     r"--dataset cifar10|tools\.verify_models": "needs CIFAR; tests/experiments/test_verify_models.py",
-    r"other_methods\.referee": "takes minutes; tests/experiments/test_referee.py",
     r"tools\.bench": "takes minutes; tests/experiments/test_bench.py",
-    r"tools\.soak": "takes minutes; tests/experiments/test_soak.py",
     r"jupyter lab": "starts a server; tests/figures/test_notebook.py executes the notebook",
 }
 #: What a reader would put in the place of words in capitals, or add to the bare name of a program.

@@ -26,7 +26,6 @@ class Script:
     topic: str
     module: str
     about: str
-    report: str
     listed_as: str
     tables: Sequence[str] = ()
     figures: Sequence[str] = ()
@@ -35,15 +34,18 @@ class Script:
     extended: str = ""
     readme_presets: Sequence[str] = ()
 
+    @property
+    def report(self) -> str:
+        """The module that defines the script's ``table`` and ``TABLES``."""
+        return self.extended or self.module
+
 
 @cache
 def registry() -> dict[str, Script]:
     """Return every script by name: the registered ones, then the user's one-file studies."""
     entries_by_topic = tomllib.loads((folder() / "experiments" / "registry.toml").read_text(encoding="utf-8"))
     scripts = {
-        name: Script(
-            name=name, topic=topic, **{"report": entry.get("extended", entry["module"]), "listed_as": name, **entry}
-        )
+        name: Script(name=name, topic=topic, **{"listed_as": name, **entry})
         for topic, entries in entries_by_topic.items()
         for name, entry in entries.items()
     }
@@ -62,7 +64,7 @@ def unregistered_studies(registered: Mapping[str, Script]) -> Iterator[Script]:
         line = TOPIC_LINE.search(source)
         topic, about = line.groups() if line else ("Others", shorten(source.partition("\n")[0].strip('"'), 60))
         figures = [f"figures.{name}"] if (folder() / "figures" / path.name).is_file() else []
-        yield Script(name, topic, module, about, report=module, listed_as=name, figures=figures, registered=False)
+        yield Script(name, topic, module, about, listed_as=name, figures=figures, registered=False)
 
 
 def find(name: str) -> Script | None:

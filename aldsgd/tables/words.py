@@ -40,7 +40,7 @@ FOR_PRINT = {
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
     r"; docs/\w+\.md has the measurement": "",
     r" \(`experiments\.\w+`\)": "",
-    r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",
+    r": [\w/]+\.(py|md|toml)(?=\.( |$))": ": see the repository",
 }
 #: Option of AL-DSGD -> (its flag under the paper's name, what it is).
 COEFFICIENTS = {

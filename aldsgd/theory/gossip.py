@@ -1,12 +1,11 @@
-"""Methods of the library, as they are, where the answer is known: agreement without gradients, and where they rest.
+"""The matrices that a method of the library applies to the models, measured by running it without gradients.
 
 Nothing is modelled: every step is the library's own (``iteration.advance``) in float64, on n workers in one process.
 """
 
 from collections.abc import Iterator
-from dataclasses import dataclass
 from itertools import count, islice
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import torch
@@ -15,12 +14,8 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.theory.spectra import disagreement_part
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
-
-#: Steps between two looks at whether a method has come to rest, how little it then moves, how far one that diverges.
-LOOK, STILL, FAR = 25, 1e-13, 1e6
 
 
 class BareStepper:
@@ -67,69 +62,3 @@ def matrices(algorithm: Algorithm, steps: int) -> list[np.ndarray]:
         return np.zeros(len(x)), np.zeros_like(x)
 
     return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, anew), steps))
-
-
-def left(product: np.ndarray) -> float:
-    """The share of squared disagreement that a product leaves, mean over directions: ||(I - J) C||^2 / (n - 1)."""
-    part = disagreement_part(product)
-    return float(np.square(part).sum() / len(part))
-
-
-def moved(product: np.ndarray) -> float:
-    """How far a product moves the mean: n ||(1/n) 1^T C - (1/n) 1^T||^2, zero where columns sum to one."""
-    return float(len(product) * np.square(product.mean(axis=0) - 1 / len(product)).sum())
-
-
-@dataclass(frozen=True)
-class Unlike:
-    """F_i(x) = (1/2) sum_k h_ik (x_k - a_ik)^2: workers differ in their minima a_i and in their curvatures h_i.
-
-    curvatures, centres: (n, d).
-    """
-
-    curvatures: np.ndarray
-    centres: np.ndarray
-
-    @classmethod
-    def random(cls, n: int, d: int, smoothness: float, mu: float, seed: int):
-        """Curvatures uniform in [mu, L], centres standard normal."""
-        rng = np.random.default_rng([seed, n, d])
-        return cls(rng.uniform(mu, smoothness, (n, d)), rng.standard_normal((n, d)))
-
-    @property
-    def minimum(self) -> np.ndarray:
-        """(d,), of F."""
-        return (self.curvatures * self.centres).sum(axis=0) / self.curvatures.sum(axis=0)
-
-    def pull(self, x: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """Losses (n,) and gradients (n, d) at x (n, d)."""
-        away = x - self.centres
-        return 0.5 * (self.curvatures * away**2).sum(axis=1), self.curvatures * away
-
-
-class Rest(NamedTuple):
-    """Where a method ends without noise: squared distances to the minimiser of F, of the mean of the workers and of
-    the worst of them, infinite where it diverges; whether it has come to rest, and after how many steps."""
-
-    mean: float
-    worst: float
-    rested: bool
-    steps: int
-
-
-def rest(algorithm: Algorithm, problem: Unlike, eta: float, most: int) -> Rest:
-    """Run a method at a constant rate, all workers from 2 sqrt(d) off the minimiser, until it rests or for ``most``
-    steps."""
-    minimum = problem.minimum
-    x = before = np.repeat(minimum[None] + 2, len(problem.centres), axis=0)
-    for t, x in enumerate(states(algorithm, before, eta, problem.pull), 1):
-        if t % LOOK == 0:
-            gone = np.abs(x - before).max()
-            if not gone < FAR:
-                return Rest(np.inf, np.inf, False, t)
-            rested = bool(gone <= STILL)
-            if rested or t >= most:
-                break
-            before = x
-    mean, worst = np.square(x.mean(axis=0) - minimum).sum(), np.square(x - minimum).sum(axis=1).max()
-    return Rest(float(mean), float(worst), rested, t)

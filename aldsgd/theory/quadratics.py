@@ -45,8 +45,7 @@ class Quadratics:
         if hessian.ndim != 1 or centres.ndim != 2 or centres.shape[1] != len(hessian):
             raise ConfigError(
                 f"expected eigenvalues (d,) and centres (n, d), not {hessian.shape} and {centres.shape}: for a matrix "
-                "H take h, Q = numpy.linalg.eigh(H), and give h and centres @ Q; workers with an H each are "
-                "aldsgd.theory.gossip.Unlike"
+                "H take h, Q = numpy.linalg.eigh(H), and give h and centres @ Q"
             )
         if not (hessian.min() >= 0 and self.sigma2 >= 0):
             raise ConfigError("a quadratic needs eigenvalues and a variance that are not negative")

@@ -88,8 +88,7 @@ def catalogue(root: Path) -> Table:
 #: What the command of a script needs to do something in a fresh clone.
 WORDS = {
     "run": " --graph ring --workers 12", "all": " --list", "pack": " --results my_results", "paper_grid": " --list",
-    "half_hour": " --data DIR", "referee": " --data DIR", "soak": " --results my_soak",
-    "recount": " --results my_results", "download": " --data DIR",
+    "half_hour": " --data DIR", "recount": " --results my_results", "download": " --data DIR",
 }  # fmt: skip
 
 

@@ -75,17 +75,3 @@ def where_first_ends(
         for values, (spent, reached) in zip(found, pair, strict=True):
             values[seed] = float(np.interp(end, spent, reached, left=np.nan))
     return found
-
-
-def mean_at(run: Run, spent: np.ndarray, at: float) -> float:
-    """The mean worker's metric when so much is spent, on the line between two tests of its curve.
-
-    spent: by each tested epoch, ascending. NaN before the first; beyond the last, the curve's end.
-    """
-    values = run.series(f"mean_{run.metrics[0]}", on_curve=True)
-    return float(np.interp(at, spent[: len(values)], values, left=np.nan))
-
-
-def losses(run: Run, *, averaged: bool = False) -> np.ndarray:
-    """Return the test loss at each evaluation, of the mean worker or of the averaged model."""
-    return run.series("averaged_loss") if averaged else run.by_worker("test_loss").mean(axis=0)

@@ -2,9 +2,9 @@
 
     python -m experiments.searches.leader_rates --data DIR
 
-This covers the methods of ``who_leads`` and ``leaders`` under each of their conditions, those of
-``leaders_cifar10`` with identical workers, and those of ``equal_time`` at twice the epochs. Each
-grid has at least four learning rates.
+This covers the methods of ``leaders`` under each of its conditions, those of ``leaders_cifar10``
+with identical workers, the library's other rules for choosing leaders, and three methods at twice
+the epochs. Each grid has at least four learning rates.
 
 The search uses seed 100, which no comparison uses. It selects the highest final mean worker
 accuracy on 2,000 of 5,000 images held out of the training set. The test set is not used. A test
@@ -62,8 +62,7 @@ def at(condition: str, lr: float) -> RunConfig:
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
-    """One run per condition, method and rate, labelled "skew 0.1, AL-DSGD, soft, lr 0.2"; those of ``who_leads``
-    first."""
+    """One run per condition, method and rate, labelled "skew 0.1, AL-DSGD, soft, lr 0.2"."""
     if preset == "smoke":
         base = SMOKE.but(validation=64, seed=seed)
         return [(f"digits, D-PSGD, lr {lr:g}", method(base.but(lr=lr), "D-PSGD"), "digits") for lr in (0.1, 0.2)]

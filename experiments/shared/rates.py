@@ -1,7 +1,7 @@
 """Each method's own learning rate: of a grid, the best for its mean worker on held-out images (``rates.csv``).
 
-The choices are made in ``own_rates``, ``leader_rates`` and ``field_rates`` with a seed that no experiment
-uses; tests compare them with those runs.
+The choices are made in ``own_rates`` and ``leader_rates`` with a seed that no experiment uses; tests
+compare them with those runs.
 """
 
 import csv
@@ -18,9 +18,6 @@ from experiments.shared.scales import Entry, method
 LONGER = ", all epochs"
 #: Conditions: all methods have D-PSGD's rate; each has its own.
 SHARED, OWN_RATES = "D-PSGD's rate", "own rates"
-#: Columns of ``rates.csv``: the fields of a run that searches choose; gamma: of what compresses; nu, mu: of an outer
-#: step.
-SEARCHED = ("lr", "gamma", "nu", "mu")
 
 
 class NoRate(ConfigError):
@@ -28,32 +25,13 @@ class NoRate(ConfigError):
 
 
 @cache
-def found_by(search: str) -> dict[tuple[str, str], dict[str, float]]:
-    """(setting, method) -> field -> what the experiment ``search`` chose, in the order of its runs."""
-    with open(Path(__file__).with_name("rates.csv"), encoding="utf-8", newline="") as file:
-        return {
-            (line["setting"], line["method"]): {name: float(line[name]) for name in SEARCHED if line[name]}
-            for line in csv.DictReader(file)
-            if line["found_by"] == search
-        }
-
-
-def chosen(search: str, setting: str, label: str = "", preset: str = "cpu") -> dict[str, float]:
-    """What a search chose for a method; without a label, for all of a setting. Raises NoRate before it is made, in that
-    preset."""
-    if (setting, label) not in found_by(search):
-        raise NoRate(
-            f"no learning rate has been chosen for {label and f'{label} in '}{setting}; run "
-            f"{call(search, '--preset', preset)}, and add what it chooses to experiments/shared/rates.csv"
-        )
-    return found_by(search)[setting, label]
-
-
 def by_setting(search: str) -> dict[str, dict[str, float]]:
-    """Setting -> method -> rate."""
+    """Return setting -> method -> the learning rate that the experiment ``search`` chose."""
     rates: dict[str, dict[str, float]] = {}
-    for (setting, label), fields in found_by(search).items():
-        rates.setdefault(setting, {})[label] = fields["lr"]
+    with open(Path(__file__).with_name("rates.csv"), encoding="utf-8", newline="") as file:
+        for line in csv.DictReader(file):
+            if line["found_by"] == search:
+                rates.setdefault(line["setting"], {})[line["method"]] = float(line["lr"])
     return rates
 
 
@@ -63,7 +41,12 @@ LEADERS = by_setting("leader_rates")
 
 def own_rate(setting: str, label: str) -> float:
     """The rate of a method in a setting of ``own_rates``. Raises NoRate where none has been chosen."""
-    return chosen("own_rates", setting, label, "mid")["lr"]
+    if (rate := by_setting("own_rates").get(setting, {}).get(label)) is None:
+        raise NoRate(
+            f"no learning rate has been chosen for {label} in {setting}; run "
+            f"{call('own_rates', '--preset', 'mid')}, and add what it chooses to experiments/shared/rates.csv"
+        )
+    return rate
 
 
 def at_own_rates(setting: str, base: RunConfig, labels: Iterable[str]) -> list[Entry]:

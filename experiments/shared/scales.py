@@ -153,17 +153,10 @@ def entries_of(configurations: Callable[[str, int], list[Entry]], preset: str, s
     return [(label, seed, linked(config, link)) for seed in seeds for label, config, *_ in configurations(preset, seed)]
 
 
-def conditions_of(configurations: Callable[[str, int], list[Entry]], preset: str) -> dict[str, str]:
-    """Label -> name of its condition, of the entries that give one."""
-    return {label: named[0] for label, _, *named in configurations(preset, 0) if named}
-
-
 #: What ``--method fading_leaders`` is, under the name that it was chosen by.
 PROPOSED = "AL-DSGD, receiver judges, fading"
 #: Asynchronous AL-DSGD that follows a leader however old its copy is.
 ANY_AGE = "asynchronous AL-DSGD, any age"
-#: Lies about a bad model, by which the claim on faults is judged.
-LIES = ("random", "scaled", "flipped")
 WAITING = "D-PSGD, combine while adapting"
 #: Asynchronous method -> the synchronous method that it is a form of.
 FORMS = {

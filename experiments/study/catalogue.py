@@ -48,18 +48,17 @@ def declared_study(script: Script) -> Study | None:
 def listed_study(name: str) -> ListedStudy:
     """Return the study behind a stored list of runs, from the module that defines its ``configurations``.
 
-    If there is no such module, as for ``referee`` or for a list that a user's program wrote, the study has no presets.
-    It can then be reported but not trained.
+    If there is no such module, as for a list that a user's program or an earlier version wrote, the study has no
+    presets. It can then be reported but not trained.
     """
     script = find(name)
-    module = vars(import_module(script.extended or script.module)) if script and is_study(script) else {}
-    report = vars(import_module(script.report)) if script and module else {}
+    module = vars(import_module(script.report)) if script and is_study(script) else {}
     return ListedStudy.from_configurations(
         module.get("configurations", lambda preset, seed: []),
         name=script.name if script else name,
         output=script.listed_as if script else name,
         seeds=module.get("SEEDS", SEEDS) if "configurations" in module else {},
-        table=report.get("table") or module.get("table") or resolve_name(DEFAULT_TABLE),
+        table=module.get("table") or resolve_name(DEFAULT_TABLE),
         figures=[each for each in script.figures if not each.startswith("figures.paper.")] if script else (),
         in_all="configurations" in module and "APART" not in module,
     )

@@ -1,7 +1,7 @@
 """Test whether AL-DSGD behaves like its base algorithm when the coefficients fade with the learning rate.
 
 All four coefficients are multiplied by s, the current learning rate divided by the initial one (see
-experiments/studies/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of
+experiments/shared/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of
 the mean model for s from 1 to 0.001, on the paper's graphs with D-PSGD (one and three graphs) and with MATCHA.
 
 The second part simulates eight workers with mini-batches of 16 while s falls to 0.3, 0.1 and 0.03. It compares D-PSGD
@@ -46,10 +46,7 @@ from experiments.report.statements import (
     said,
     slopes,
 )
-from experiments.shared.theory.schedules import LEVELS, schedule_of
-from experiments.shared.theory.selection import GROUPS, PARAMETERS, RARE
-from experiments.shared.theory_common import Frame, Frames, Tables, script
-from experiments.studies.theory.fading import (
+from experiments.shared.theory.fading import (
     RULES,
     contraction_bound,
     drift_bound,
@@ -58,6 +55,9 @@ from experiments.studies.theory.fading import (
     safe_share,
     step_norms,
 )
+from experiments.shared.theory.schedules import LEVELS, schedule_of
+from experiments.shared.theory.selection import GROUPS, PARAMETERS, RARE
+from experiments.shared.theory_common import Frame, Frames, Tables, script
 
 USES_CLOSED_FORM = True
 SEEDS = range(10)

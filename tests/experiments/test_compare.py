@@ -16,7 +16,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.tables.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.cli import comparing
 from experiments.report.comparison import compared, runs_of
-from experiments.report.links import first_reached, mean_at
+from experiments.report.links import first_reached
 from experiments.report.selections import latest, parse_fields, select
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
@@ -108,7 +108,6 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
         assert list(run.curve["epoch"]) == [1, 2]
         assert value_at(run, "mean_accuracy", "epochs", 2.5) == mean[1]
         assert value_at(run, "mean_accuracy", "epochs", 3) == mean[2]
-        assert mean_at(run, run.network["epoch"].to_numpy(), 2.5) == mean[1]
         assert first_reached(run, max(mean[:2])) is not None and first_reached(run, max(mean[:2]) + 1e-9) is None
     assert len(select(tmp_path, "method=whole").runs[0].curve) == 3  # the part is all
     ends = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]

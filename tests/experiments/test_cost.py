@@ -20,7 +20,7 @@ def files() -> dict[str, dict]:
 def test_the_list_of_commands_says_what_each_took(files):
     rows = commands(ROOT).rows
     assert len(rows) == sum(1 + len(scripts) for scripts in topics().values())
-    shown = rows.set_index("command").loc["`python -m experiments.studies.other_methods.field`"]
-    keys = {entry["key"] for entry in listing(ROOT, "field")["runs"]}
+    shown = rows.set_index("command").loc["`python -m experiments.studies.leader_choice.leaders`"]
+    keys = {entry["key"] for entry in listing(ROOT, "leaders")["runs"]}
     taken = sum(files[key]["extra"]["seconds_total"] for key in keys)
     assert shown["time"] == f"{taken / 60:.0f} min"

@@ -86,11 +86,4 @@ def test_the_answers_of_the_page_are_those_of_its_tables():
     assert "better" not in said("found_recipes", "leaders on one graph") | said(
         "found_recipes", "leaders on three graphs"
     )
-    assert said("found_leaders", "all-reduce") == said("found_unlike", "all-reduce") == {"better"}
-    assert cells("found_leaders")["fading leaders"]["mean of the three"].endswith("better")
-    assert not cells("found_leaders")["fading leaders"]["the same on CIFAR-10"].endswith("better")
-    assert "better" not in said("found_judges", "chance")
-    assert said("found_old", "a bound on their age") == {"better"}
-    skew = table("skew", RESULTS).rows
-    led = skew.loc[skew["skew"].str.startswith("AL-DSGD on D-PSGD"), "mean, less its core's"]
-    assert len(led) == 8 and all(str(lost).endswith("worse") for lost in led)
+    assert said("found_unlike", "all-reduce") == {"better"}

@@ -25,7 +25,6 @@ from experiments.running.configuration import RunConfig
 from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
-from experiments.searches.leader_rates import at
 from experiments.searches.own_rates import FINALISTS
 from experiments.shared.rates import LEADERS, LONGER, by_setting, own_rate
 from experiments.shared.scales import (
@@ -37,15 +36,12 @@ from experiments.shared.scales import (
     PROPOSED,
     SMALL,
     TUNING_SEED,
-    twice,
 )
 from experiments.shared.setups.paper import islands
-from experiments.studies.common.who_leads_table import mean_gain, time_ratio
-from experiments.studies.leader_choice import equal_time
-from experiments.studies.leader_choice.proposal import less_best
+from experiments.studies.common.leader_table import mean_gain
 from experiments.studies.robustness import half_rates
 from experiments.study.catalogue import listed_study
-from experiments.study.results import NO_ROW, ListedTrial, Results, Row
+from experiments.study.results import ListedTrial, Results, Row
 from figures import all as figures
 from figures import style
 from tests.helpers.calling import state_of_checkout
@@ -125,7 +121,9 @@ def test_heads_count_the_runs_of_their_presets():
 def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     """For each network of theirs that was trained so, the mean over the seeds, as in the table."""
     table = paper_tables.table("alone", ROOT / "results").rows
-    reached = {row["alone"].split(",")[0]: f"{row['mean worker'].value.mean:.1f} %" for row in table.to_dict("records")}
+    reached = {
+        row["method"].split(",")[0]: f"{row['mean worker (%)'].value.mean:.1f} %" for row in table.to_dict("records")
+    }
     assert set(reached) == {"resnet_small", "cnn"}
     found = set()
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
@@ -287,24 +285,7 @@ def test_rates_of_leaders_are_the_best_of_their_grids_and_lie_inside_them():
     assert runs.field("seed") == [TUNING_SEED] and set(runs.field("validation")) == {5000}
 
 
-def test_the_rule_at_equal_time_meets_others_with_twice_the_epochs():
-    """No longer than the rule and not much shorter, at their own rates and drops at the same shares of the run."""
-    entries = equal_time.configurations("cpu", 20)
-    epochs = {label: (config.epochs, config.lr_drops) for label, config, _ in entries}
-    assert epochs.pop(f"{PROPOSED}, skew 0.1") == (8, ((4, 0.1), (6, 0.1)))
-    assert {value for label, value in epochs.items() if PROPOSED not in label} == {(16, ((8, 0.1), (12, 0.1)))}
-    rates = {(label, name): config.lr for label, config, name in entries}
-    assert rates["all-reduce, skew 0.1", "skew 0.1"] == LEADERS["skew 0.1, twice the epochs"]["all-reduce"]
-    assert at("skew 0.1, twice the epochs", 0.1) == twice(at("skew 0.1", 0.1))
-    runs = Experiment(ROOT / "results", "equal_time")
-    for condition in runs.conditions:
-        proposed = condition.select(variant=PROPOSED).row
-        shares = [time_ratio(row, proposed) for row in condition.rows]
-        assert all(0.85 < share <= 1 for share in shares) and len(shares) == 4, shares
-    assert time_ratio(proposed, NO_ROW) is None
-
-
-def test_gains_pair_seeds_weigh_conditions_alike_and_meet_the_best():
+def test_gains_pair_seeds_and_weigh_conditions_alike():
     def row(variant, condition, worst_by_seed):
         config = VARIANTS[variant].changes | {"graphs": 1}
         about = {"metrics": ("accuracy",), "higher_is_better": lambda metric: True, "meta": {}}
@@ -320,10 +301,6 @@ def test_gains_pair_seeds_weigh_conditions_alike_and_meet_the_best():
     gain = mean_gain(runs, PROPOSED, "all-reduce")  # seed 0: 0.1, -0.1; seed 1: 0.2, 0.1; seed 2 lacks a condition
     assert gain.n == 2 and gain.mean == pytest.approx(0.075)
     assert mean_gain(runs, PROPOSED, "nobody") is None and mean_gain(runs, PROPOSED, PROPOSED) is None
-    with_dpsgd = runs.with_rows([*rows, row("D-PSGD", 0, (0.3, 0.49))])
-    best, gap = less_best(with_dpsgd, "place 0")  # 0.395 in the mean, less than all-reduce's 0.4
-    assert best == "all-reduce" and gap.mean == pytest.approx(0.15)
-    assert less_best(runs, "nowhere") == ("none", None)
 
 
 def test_promises_of_smoke_runs_are_no_conclusion(smoke):

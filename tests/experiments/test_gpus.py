@@ -29,7 +29,6 @@ from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.shared.scales import CPU_CIFAR10, PAPER_CIFAR10, SMOKE
-from experiments.studies.other_methods import referee
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import pretended
 
@@ -271,7 +270,7 @@ STUDY_SCRIPT = SimpleNamespace(__name__="sparsity", main=partial(run_study, spar
 QUICKSTART = SimpleNamespace(__name__="quickstart", main=quickstart.run_quickstart)
 
 
-@pytest.mark.parametrize("script", [all_experiments, paper_grid, referee, STUDY_SCRIPT, QUICKSTART])
+@pytest.mark.parametrize("script", [all_experiments, paper_grid, STUDY_SCRIPT, QUICKSTART])
 def test_every_command_says_it_before_anything_else(monkeypatch, tmp_path, script):
     failing_cuda(monkeypatch, TOO_OLD)
     ended = call(script, "--gpus", "all", "--preset", "smoke", "--results", tmp_path)

@@ -35,7 +35,7 @@ def test_a_table_can_be_sent_to_another_process():
 def test_one_table_imports_neither_torch_nor_other_tables():
     code = (
         "import json, sys, paper_tables\n"
-        "for name in ('language', 'real_links'): paper_tables.render(name)\n"
+        "for name in ('leaders', 'stragglers'): paper_tables.render(name)\n"
         "print(json.dumps([*sys.modules]))"
     )
     modules = json.loads(run_python(code))
@@ -43,7 +43,6 @@ def test_one_table_imports_neither_torch_nor_other_tables():
         "torch",
         "matplotlib",
         "experiments.report.paper.summary",
-        "experiments.studies.common.gains",
         "experiments.report.claim",
     )
     assert [module for module in modules if module.startswith(unwanted)] == []

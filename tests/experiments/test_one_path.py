@@ -53,7 +53,7 @@ def test_the_studies_declare_the_runs_of_the_stored_lists():
             stored = {(entry["label"], entry["seed"], entry["key"], entry["condition"]) for entry in entries}
             (plan,) = plan_command([study], preset, str(results))
             assert {(label, seed, c.key, plan.conditions.get(label)) for label, seed, c in plan.runs} == stored, name
-    assert undeclared == {"paper_grid", "referee"}
+    assert undeclared == {"paper_grid", "referee", "alone"}  # the last two are only records
 
 
 def test_all_plans_the_six_tables_first():

@@ -30,7 +30,6 @@ OPTIONAL = (
     "experiments/studies/",
     "experiments/tools/",
     "figures/studies/",
-    *(f"experiments/theory/{name}.py" for name in ("fading", "gossip", "lies", "scaling", "staleness")),
 )
 SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--jobs", "1")
 

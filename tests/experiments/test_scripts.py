@@ -195,7 +195,7 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     out = capsys.readouterr().out
     assert stop.value.code == 0
     folders = re.findall(r"--results [A-Z]+ [^()\]-]*\(default: (\w+)", " ".join(out.split()))
-    only_reads = Path(name).stem in ("verify_models", "tuning_debt")
+    only_reads = Path(name).stem == "verify_models"
     assert folders in ([], ["results" if only_reads else "my_results"])
     assert folders or "--preset {" not in out
     assert source.split('"""')[1].splitlines()[0] in out
@@ -276,7 +276,7 @@ def test_what_would_train_nothing_or_all_twice_is_refused_before(monkeypatch, tm
 
 
 def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch):
-    monkeypatch.delitem(rates.found_by("own_rates"), ("momentum", "D-PSGD"))
+    monkeypatch.delitem(rates.by_setting("own_rates")["momentum"], "D-PSGD")
     planned, (note,) = planned_by_all("mid", ["sparsity", "momentum"], seeds=[0])
     assert list(planned) == ["sparsity"] and len(planned["sparsity"]) == 8
     assert note.startswith("momentum is left out: no learning rate has been chosen for D-PSGD in momentum; run")

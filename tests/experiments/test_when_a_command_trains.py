@@ -23,9 +23,9 @@ SIX = ("main_result", "final_accuracy", "convergence", "sparsity", "communicatio
 DOCUMENTED = {
     **{f"{name} --data DIR": "train mid" for name in (*SIX, "baseline_audit", "causes", "replication")},
     **{f"{name} --lambda-n 0.1": "train cpu" for name in SIX},
-    **dict.fromkeys((*SIX[1:], "baseline_audit", "causes", "replication", "momentum", "alone"), "show mid"),
+    **dict.fromkeys((*SIX[1:], "baseline_audit", "causes", "replication", "momentum"), "show mid"),
     **{f"{name} --show": "show mid" for name in (*SIX[1:5], "causes")},
-    **dict.fromkeys(("quickstart", "degree_effect", "sixteen_workers", "language"), "show cpu"),
+    **dict.fromkeys(("quickstart", "degree_effect", "sixteen_workers"), "show cpu"),
     "main_result": "show paper",
     "main_result --preset paper --show": "show paper",
     "main_result --preset mid --data DIR --download --results mine": "train mid",
@@ -38,7 +38,7 @@ DOCUMENTED = {
     "quickstart --results my_results": "train cpu",
     "quickstart --preset cpu --results my_results": "train cpu",
     "momentum --preset mid --data DIR": "train mid",
-    "gossip_diloco --preset cpu --results DIR": "train cpu",
+    "stragglers --preset cpu --data DIR": "train cpu",
     "degree_effect --data DIR": "train cpu",
 }
 OTHERS = {

@@ -27,10 +27,10 @@ pytestmark = pytest.mark.long
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
-APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
-         ("group_size", "test accuracy (%)"),
-         *product(("paper_convergence", "paper_convergence.paper"), ("worst worker's test accuracy (%)", "epoch")),
-         ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
+APART = {
+    *product(("final_accuracy", "group_size"), ("test accuracy (%)",)),
+    *product(("paper_convergence", "paper_convergence.paper"), ("worst worker's test accuracy (%)", "epoch")),
+}
 
 
 @cache
@@ -85,7 +85,7 @@ def test_committed_figures_show_what_is_recorded(drawn):
 
 def test_one_command_draws_every_committed_figure(drawn):
     committed = {path.stem for path in (ROOT / "figures" / "generated").glob("*.pdf") if "." not in path.stem}
-    assert {"theory_floor", "theory_leader_map", "real_links", "tuning_debt"} <= {name for name, _ in drawn}
+    assert {"theory_floor", "theory_leader_map", "sensitivity"} <= {name for name, _ in drawn}
     assert committed - {name for name, _ in drawn} <= set(SEARCHES)
 
 
@@ -122,7 +122,7 @@ def test_a_users_names_are_no_formulas(tmp_path):
     changes = {"dataset": "text:$x^{2$", "model": "my:$\\m$", "lr": 0.1, "message_loss": 0.1, "split": "iid"}
     changes |= {"dirichlet_alpha": 0.5, "graph": "file:$g_$"}
     _, *run = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 0.0, 0.0)], **changes)
-    for name in ("alone", "final_accuracy", "heterogeneous", "judges", "losses", "own_rates", "quickstart", "skew"):
+    for name in ("final_accuracy", "heterogeneous", "leaders", "mine", "non_iid", "own_rates", "quickstart"):
         write_experiment(tmp_path, name, "cpu", [("$odd^{label$", *run)], {"$odd^{label$": "$c^{$"})
         assert len(draw(tmp_path, tmp_path, style.COLUMN_WIDTH, only=[name])) == 2
 

@@ -61,11 +61,11 @@ def pictures(outputs: list[dict]) -> int:
 def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
     """Some of the committed ones: without a list of their own, and of several conditions."""
     (tmp_path / "experiments").mkdir()
-    for log in ("published.mid", "skew.cpu"):
+    for log in ("published.mid", "non_iid.cpu"):
         for suffix in ("csv", "jsonl"):
             shutil.copy(ROOT / "results" / "experiments" / f"{log}.{suffix}", tmp_path / "experiments")
-    outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"skew"'})
-    assert pictures(outputs) == 6 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
+    outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"non_iid"'})
+    assert pictures(outputs) == 6 and "dirichlet_alpha 0.1" in text(outputs)
     *_, log, comparison = (each["data"]["text/html"] for each in outputs if "text/html" in each.get("data", ()))
     assert "<td>Softmax minus AL-DSGD</td>" in re.sub(r"<td [^>]*>", "<td>", comparison)
     columns = re.findall("<th>(.*?)</th>", log)
@@ -97,9 +97,9 @@ def test_what_is_not_there_is_said_in_a_line(own, tmp_path):
 
 
 def test_conditions_stand_apart_and_labels_leave_out_what_all_share():
-    skew = explore.by_condition(Experiment(ROOT / "results", "skew").conditions)
-    assert len(skew) == 8 and sum(map(len, skew.values())) == 290
-    assert [*explore.by_method(skew["Dirichlet 1, 53.8 %"])][:3] == ["D-PSGD", "AL-DSGD on D-PSGD", "all-reduce"]
+    named = explore.by_condition(Experiment(ROOT / "results", "leaders").conditions)
+    assert len(named) == 7 and sum(map(len, named.values())) == 770
+    assert [*explore.by_method(named["skew 0.1"])][:3] == ["D-PSGD", "all-reduce", "AL-DSGD on D-PSGD"]
     rotating = explore.by_condition(Experiment(ROOT / "results", "non_iid").conditions)
     assert [*rotating] == ["dirichlet_alpha 10.0", "dirichlet_alpha 1.0", "dirichlet_alpha 0.1"]
 

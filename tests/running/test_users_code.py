@@ -15,7 +15,7 @@ from baselines import discovery
 from experiments import run
 from experiments.report.selections import select
 from experiments.running import one_run
-from experiments.running.configuration import RunConfig, from_record
+from experiments.running.configuration import from_record
 from tests.helpers.calling import SHORT, call
 from tests.helpers.users_project import enter, forget
 
@@ -249,7 +249,3 @@ def test_reading_a_record_imports_nothing_and_keeps_the_label_and_look(project):
     assert discovery.variant_of(received.config | {"method": "my_method:Theirs"}) == "Theirs"
     assert "method" in discovery.method_fields(received.config) and from_record(received.config).epochs == 1
     assert not [name for name in sys.modules if name.startswith("my_")]
-
-
-def test_the_recorded_runs_of_the_language_study_keep_their_hash():
-    assert RunConfig(model="experiments.shared.four_texts:Pretrained").record()["model_source"] == "d49848c203ba407e"

@@ -154,6 +154,6 @@ def test_each_corrected_result_is_outdated_in_the_versions_that_had_it_wrong(con
 
 
 def test_no_recorded_run_with_an_outer_step_is_overcharged():
-    log = Log(RELEASED.parents[1] / "results" / "experiments" / "gossip_diloco.cpu.jsonl")
+    log = Log(RELEASED / "ecce4d4a" / "retired" / "experiments" / "gossip_diloco.cpu.jsonl")
     runs = [each for each in map(log.run, log.keys) if each.config["method"] == "diloco"]
-    assert len(runs) == 6 and not any(map(outdated, runs))
+    assert len(runs) == 4 and not any(map(outdated, runs))

@@ -23,7 +23,7 @@ from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import Quadratics, leader_mixer
 from aldsgd.theory.selection import RareClass
 from baselines.dpsgd import DPSGD
-from experiments.studies.theory.fading import (
+from experiments.shared.theory.fading import (
     RULES,
     contraction_bound,
     drift_bound,

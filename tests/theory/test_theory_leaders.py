@@ -17,7 +17,6 @@ from aldsgd.theory.spectra import disagreement_basis, disagreement_part, fastest
 from baselines.discovery import METHODS
 from baselines.dpsgd import DPSGD
 from baselines.matcha import MATCHA
-from experiments.studies.theory import lies
 
 README = (0.3, 0.1, 0.2, 0.2)
 WEIGHTS = leaders.pulls(*README)
@@ -253,28 +252,6 @@ def test_nonnegative_weights_contract_whoever_leads():
 def test_bad_input_is_named():
     with pytest.raises(ConfigError, match="row 0 of the mixing matrix"):
         adversary.guaranteed_rate([np.full((2, 2), 0.6)], 0.5)
-
-
-def test_a_lie_gains_what_the_closed_form_says():
-    """kappa by counting selections over all orders of losses, n = 8, against the matrix and the factor."""
-    weights, graph = WEIGHTS, paper_graph(84.6)
-    rng = np.random.default_rng(0)
-    (step,) = leaders.dpsgd_schedule(graph)
-    for attacker in (1, 4):
-        losses = rng.random((20_000, 8)) + 0.1
-        told = losses.copy()
-        told[:, attacker] = 0
-        for way, reported in (("AL-DSGD, truth", losses), ("AL-DSGD, lie", told)):
-            best = mixing.best_leaders(graph, reported)
-            mean = step.led(mixing.selection(best[:4000]), weights).mean(axis=0)
-            own = lies.mean_matrix(graph, attacker, way, weights)
-            assert abs(lies.share(own, attacker) - lies.share(mean, attacker)) < (1e-12 if "lie" in way else 0.01)
-        plain = lies.share(lies.mean_matrix(graph, attacker, "D-PSGD", weights), attacker)
-        assert lies.share(own, attacker) / plain == pytest.approx(lies.factor(graph, attacker, weights), rel=1e-12)
-
-
-def test_hops_are_links_between_and_minus_one_where_there_are_none():
-    assert lies.hops(Topology.from_edges(5, [(0, 1), (1, 2), (3, 4)]), 0).tolist() == [0, 1, 2, -1, -1]
 
 
 def test_the_coefficients_of_the_readme_are_the_defaults_of_the_method():

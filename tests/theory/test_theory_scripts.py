@@ -10,7 +10,6 @@ import re
 import subprocess
 import sys
 from functools import cache, partial
-from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -47,8 +46,6 @@ from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
 from experiments.theory.rate import statements as rate_statements
-from experiments.theory.scaling import sooner
-from experiments.theory.scaling import statements as scaling_statements
 from tests.helpers.studies import script_modules
 
 pytestmark = [
@@ -59,11 +56,11 @@ pytestmark = [
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = {name: importlib.import_module(module) for name, module in theory_report.SCRIPTS.items()}
 FIGURES = ("theory_spectrum", "theory_leader_mixing", "theory_leader_map", "theory_assumptions", "theory_rate",
-           "theory_floor", "theory_scaling", "theory_selection")  # fmt: skip
+           "theory_floor", "theory_selection")  # fmt: skip
 PAGES = (ROOT / "THEORY.md", *sorted((ROOT / "docs" / "theory").glob("*.md")))
 OWN = "torus:3x3"
 #: The scripts whose time doubles with a second seed. The committed tables cover their intervals.
-ONE_SEED = ("theory_assumptions", "theory_constants", "theory_gossip", "theory_lies", "theory_orders")
+ONE_SEED = ("theory_assumptions", "theory_constants", "theory_orders")
 
 
 def main_of(script):
@@ -87,10 +84,6 @@ def results(tmp_path_factory):
     """Every table at preset smoke or smaller, with a custom graph. Other tests check what needs long runs."""
     folder = tmp_path_factory.mktemp("results")
     with pytest.MonkeyPatch.context() as monkeypatch:
-        monkeypatch.setitem(SCRIPTS["theory_gossip"].MOST, "smoke", 25)
-        monkeypatch.setitem(SCRIPTS["theory_staleness"].UNITS, "smoke", 40)
-        monkeypatch.setitem(SCRIPTS["theory_scaling"].K_MAX, "smoke", 30)
-        monkeypatch.setitem(SCRIPTS["theory_lies"].DRAWS, "smoke", 4)
         monkeypatch.setattr(SCRIPTS["theory_leader_mixing"], "ellipsoid_rate", partial(ellipsoid_rate, tolerance=0.1))
         for script in ("theory_floor", "theory_floor_matcha"):
             monkeypatch.setitem(SCRIPTS[script].ETAS, "smoke", (0.4, 0.2))
@@ -115,26 +108,6 @@ def test_the_lsgd_script_writes_what_its_statements_read(results):
     statements = SCRIPTS["theory_lsgd"].statements(frames)
     assert len({statement.text for statement in statements}) == len(statements) == 22
     assert all(statement.verdict != "not measured" for statement in statements)
-
-
-def test_the_staleness_script_and_its_verdicts(results):
-    _, frames = records.read(results, "theory_staleness")
-
-    def verdicts():
-        return [s.verdict for s in SCRIPTS["theory_staleness"].statements(frames)]
-
-    before = verdicts()
-    exact, bound, rule = 0, 2, 3
-    assert before[exact] == before[bound] == before[rule] == "confirmed"
-    forms, drift = frames["staleness_forms"], frames["staleness_drift"]
-    forms.loc[forms["what"] == "staleness of the others", "difference"] = 0.1
-    drift.loc[drift["age"] == "fade", "ratio"] = 1.01
-    drift.loc[drift["age"] == "bound", "excess"] = 1e-3
-    after = verdicts()
-    assert after[exact] == "confirmed in 3 of 4 cases. Refuted for: staleness of the others"
-    assert after[bound].startswith("confirmed in 2 of 3 cases. Refuted for: fade")
-    assert after[rule].endswith("Confirmed for: fade 3")
-    assert set(product(("none", "bound", "fade"), (5.0,))) == set(map(tuple, drift[["age", "slower"]].to_numpy()))
 
 
 def test_every_column_of_every_table_is_explained():
@@ -261,16 +234,11 @@ def test_a_custom_graph_gets_its_rate(results):
     assert rate == pytest.approx(1 / 9)  # L of the torus of 3 x 3 has the eigenvalues 0, 3 and 6
 
 
-def test_rho_of_the_scaling_graphs_in_closed_form(results):
-    rows = records.read(results, "theory_scaling")[1]["scaling"].query("graph == 'ring'")
-    assert rows["rho"].to_numpy() == pytest.approx(((1 + 2 * np.cos(2 * np.pi / rows["n"].to_numpy())) / 3) ** 2)
-
-
 @pytest.mark.parametrize("script, arguments, message", [
     ("theory_rate", ["--seeds", "-1"], "must not be negative"),
     ("theory_rate", ["--seeds", "3", "3"], "names a seed twice"),
-    ("theory_scaling", ["--seeds", str(2**70)], "below 2^32"),
-    ("theory_scaling", ["--seeds", "many"], "invalid int value"),
+    ("theory_rate", ["--seeds", str(2**70)], "below 2^32"),
+    ("theory_rate", ["--seeds", "many"], "invalid int value"),
     ("theory_rate", ["--preset", "paper"], "invalid choice"),
     ("theory_leader_mixing", ["--graph", "erdos_renyi:0.4"], "no fixed size"),
     ("theory_leader_mixing", ["--graph", "one_peer"], "is a schedule, not one graph"),
@@ -458,17 +426,6 @@ def words_of(statements, start):
     return {case.name: case.word for case in found}
 
 
-def test_sooner_needs_an_interval_below_zero_or_a_run_that_never_came_there():
-    few, more, noisy, censored = (3.0, 3.0, 4.0), (5.0, 6.0, 6.0), (1.0, 3.0, 4.0), (3.0, np.inf, 4.0)
-
-    def word(led, core) -> list[str]:
-        index = pd.MultiIndex.from_product([["ring"], [8], range(3)], names=["graph", "n", "seed"])
-        return [case.word for case in sooner(pd.DataFrame({"D-PSGD": core, "AL-DSGD on D-PSGD": led}, index))]
-
-    assert word(few, more) == word(few, censored) == [CONFIRMED] and word(few, few) == word(noisy, few) == [OPEN]
-    assert word(more, few) == word(censored, few) == [REFUTED] and word(censored, censored) == []
-
-
 def test_smaller_gradients_are_said_where_intervals_are_apart_at_every_number_of_steps():
     frames = records.read(ROOT / "results", "theory_rate")[1]
     start = "AL-DSGD's average squared gradient is smaller"
@@ -497,16 +454,6 @@ def test_one_seed_tests_no_interval():
         frames[name] = frames[name].assign(low=math.nan, high=math.nan)
     for start in ("AL-DSGD's average", "D-PSGD's exact slopes", "The exact moments"):
         assert {*words_of(rate_statements(frames), start).values()} == {UNTESTED}
-
-
-def test_a_consensus_distance_that_grows_in_one_seed_is_not_said_to_fall():
-    frames = records.read(ROOT / "results", "theory_scaling")[1]
-    start = "With 32 or more workers"
-    assert words_of(scaling_statements(frames), start)["exponential, D-PSGD"] == CONFIRMED
-    rows = frames["scaling"].copy()
-    one = (rows["graph"] == "exponential") & (rows["method"] == "D-PSGD") & (rows["problem"] == "quadratics")
-    rows.loc[one & (rows["n"] == rows["n"].max()) & (rows["seed"] == 0), "consensus"] *= 1.5
-    assert words_of(scaling_statements(frames | {"scaling": rows}), start)["exponential, D-PSGD"] == OPEN
 
 
 def test_the_page_reports_repeated_leaders_on_every_recorded_graph():

@@ -36,8 +36,6 @@ DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet",
 _FILE_NAME = re.compile(r"[\w ./~+-]{0,250}\w\.[A-Za-z]\w{0,11}")
 #: How a record ends an option that holds an absolute path.
 _RECORDED_PATH = re.compile(r" \([0-9a-f]{8}\)$")
-#: The recorded runs that name these modules of ours have the hash of their bytes in their keys.
-HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
 
 
 @dataclass(eq=False)
@@ -199,8 +197,6 @@ def _read_module(file: Path, module: str) -> Code:
         return is_beside or _is_users(path)
 
     beside = imported_files(file, lambda package: [root], lambda path: not is_foreign(path))
-    if module in HASHED_AS_BYTES:
-        return Code(root, {}, digest(beside[file]), beside, [], [digest(beside[file])])
     modules = imported_files(file, lambda package: [root, *folders_with(package)], is_users)
     # Importing a module also runs the __init__.py of each package around it.
     packages = {package for path in modules for package in packages_around(path) if source.is_users_file(package)}

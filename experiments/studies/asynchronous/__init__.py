@@ -1,1 +1,1 @@
-"""Studies of asynchronous training: stragglers, stale models and lost messages."""
+"""The study of asynchronous training with slow workers."""

@@ -36,15 +36,24 @@ import math
 
 import numpy as np
 
+from aldsgd.records.runs import Run
 from aldsgd.support.statistics import mean_interval, position
-from experiments.report.columns import MEAN, WORST, by_label
-from experiments.running.configuration import DEFAULTS
+from experiments.report.columns import MEAN, WORST, Column, Line, by_label, versus
+from experiments.running.configuration import DEFAULTS, RunConfig
 from experiments.running.script import script
-from experiments.shared.scales import FORMS, Entry
-from experiments.studies.common.asynchronous import BASES, FURTHER, METHODS, timed
-from experiments.studies.common.asynchronous_columns import GRADIENTS, LESS_ADSGD, LESS_SYNCHRONOUS
+from experiments.shared.scales import CPU_FASHION, FORMS, PAPER_CIFAR10, SMOKE, Entry, method
 from experiments.study.results import Results
 
+CPU = CPU_FASHION.but(
+    train_images=3000, test_images=1000, epochs=4, lr_drops=((2, 0.1), (3, 0.1)), eval_every=1, interim_images=200
+)
+BASES = {"smoke": SMOKE, "cpu": CPU, "paper": PAPER_CIFAR10}
+METHODS = (*dict.fromkeys(FORMS.values()), *FORMS)
+#: The methods that preset smoke leaves out.
+FURTHER = (
+    "SWIFT", "asynchronous AL-DSGD", "A2CiD2", "DOWNPOUR", "LSGD", "LSGD, unequal steps", "EASGD",
+    "asynchronous EASGD", "EAMSGD", "asynchronous EAMSGD",
+)  # fmt: skip
 #: How many times slower one worker is.
 FACTORS = (1.5, 2.0, 3.0, 10.0)
 
@@ -63,6 +72,14 @@ def conditions(preset: str) -> dict[str, dict]:
         found |= {one_slow(5.0): dict(stragglers=1, slowdown=5.0)}
         found |= {f"2 slow, {factor:g} x": dict(stragglers=2, slowdown=factor) for factor in (3.0, 10.0)}
     return found | {"exponential times": dict(times="exponential")}
+
+
+def timed(base: RunConfig, label: str) -> RunConfig:
+    """Return a method in virtual time. Momentum makes steps ten times as large, so it gets a smaller learning rate."""
+    made = method(base, label)
+    weights = {"weights": "metropolis"} if made.uses_graph and label != "AD-PSGD" else {}
+    has_momentum = made.momentum > 0 or made.method in ("eamsgd", "async_eamsgd")
+    return made.but(virtual=label not in FORMS, lr=base.lr / (10 if has_momentum else 1), **weights)
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -133,6 +150,23 @@ def note(runs: Results) -> str:
     )
 
 
+def gradients(run: Run) -> float:
+    return run.final["gradients"]
+
+
+def synchronous_form(line: Line) -> Results:
+    return versus(variant=FORMS.get(line.row.variant))(line)
+
+
+def without_leaders(line: Line) -> Results:
+    return versus(variant="ADSGD" if line.row.variant.startswith("asynchronous AL-DSGD") else None)(line)
+
+
+GRADIENTS = Column.number("gradients", gradients, "{:.0f}")
+LESS_SYNCHRONOUS = Column.less(
+    "mean, less its synchronous form's", synchronous_form, "mean", name="mean gain on waiting"
+)
+LESS_ADSGD = Column.less("mean, less ADSGD's", without_leaders, "mean")
 table = by_label([GRADIENTS, MEAN, WORST, LESS_SYNCHRONOUS, LESS_ADSGD], note, plotted=("mean", "worst"))
 
 

@@ -72,5 +72,3 @@ CIFAR10_COMPARED = ("D-PSGD", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D
 #: Condition of ``leader_rates`` whose rates serve all.
 CIFAR10_SEARCH = "cifar10"
 TRAINED_LONGER = ("D-PSGD", "all-reduce", "AL-DSGD on D-PSGD")
-
-FRESH_SEEDS = {"smoke": (0, 1), "cpu": tuple(range(20, 30)), "paper": (20, 21, 22, 23, 24)}

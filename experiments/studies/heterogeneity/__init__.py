@@ -1,1 +1,1 @@
-"""Studies with workers that differ in their data, learning rates or reliability."""
+"""Studies with workers that differ in their data or learning rates."""

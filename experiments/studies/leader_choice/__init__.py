@@ -1,1 +1,1 @@
-"""Studies of other rules for choosing the leaders."""
+"""Studies of methods with a global leader, such as LSGD and EASGD."""

@@ -33,7 +33,7 @@ from experiments.shared.scales import Entry
 from experiments.studies.common.leader_studies import FAMILIES_COMPARED as COMPARED
 from experiments.studies.common.leader_studies import SEEDS, compared
 from experiments.studies.common.leader_studies import family_conditions as conditions
-from experiments.studies.common.who_leads_table import table
+from experiments.studies.common.leader_table import table
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

@@ -2,7 +2,8 @@
 
     python -m experiments.studies.leader_choice.leaders_cifar10 --data DIR
 
-This repeats the main comparisons of ``leaders`` and ``proposal``: D-PSGD, all-reduce, DSGD-AC,
+This repeats the main comparisons of ``leaders``, and adds our own rule. It compares
+D-PSGD, all-reduce, DSGD-AC,
 AL-DSGD on D-PSGD, fading leaders (this repository's rule), and LSGD and EASGD at their defaults.
 DSGD-AC uses Metropolis weights, because its update is unstable with equal weights. The conditions
 are identical workers, 60 % wrong labels at four of the eight workers, and Dirichlet label skew with
@@ -26,7 +27,7 @@ from experiments.shared.scales import CPU_CIFAR10, SMOKE, Entry
 from experiments.studies.common.leader_studies import CIFAR10_COMPARED as COMPARED
 from experiments.studies.common.leader_studies import CIFAR10_SEARCH as CHOSEN
 from experiments.studies.common.leader_studies import compared, conditions
-from experiments.studies.common.who_leads_table import table
+from experiments.studies.common.leader_table import table
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4)}
 BASES = {"smoke": SMOKE, "cpu": CPU_CIFAR10.but(eval_every=CPU_CIFAR10.epochs)}

@@ -3,7 +3,7 @@
     python -m experiments.studies.robustness.doubts --preset mid --data DIR
 
 Preset mid trains an eight-layer ResNet on all of CIFAR-10 for 20 epochs, with 8 workers on the
-paper's 53.8 % graph. For reference, a single worker with all the images reaches 79.8 % (``alone``).
+paper's 53.8 % graph. For reference, a single worker with all the images reaches 79.8 % (table ``alone``).
 The checks are:
 - five more seeds for the main pair of ``final_accuracy``, each method at its own learning rate;
 - AL-DSGD on three graphs at learning rate 0.8, which lies between its two recorded values and is

@@ -6,7 +6,7 @@ This compares all-reduce with D-PSGD and AL-DSGD, each on one graph and on three
 its own Nesterov momentum of 0.9, and the learning rate follows a cosine to zero. Each method runs
 at its own best learning rate and at D-PSGD's, with 8 workers on the paper's 53.8 % graph and five
 seeds. Preset mid trains an eight-layer ResNet on all of CIFAR-10 for 12 epochs. For reference, a
-single worker with all the images reaches 79.8 % in 20 epochs without momentum (``alone``).
+single worker with all the images reaches 79.8 % in 20 epochs without momentum (table ``alone``).
 
 No outcome was predicted. The primary comparison is AL-DSGD on three graphs against D-PSGD on one. A
 gain is due to rotating the graphs if D-PSGD gains as much from three graphs, and due to leaders if

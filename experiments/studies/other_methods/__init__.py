@@ -1,1 +1,0 @@
-"""Comparisons with other distributed training methods."""

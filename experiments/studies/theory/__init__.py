@@ -1,1 +1,0 @@
-"""Derivations and simulations that only the theory's side studies use."""
