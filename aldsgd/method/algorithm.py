@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.cautions import warn_of_negative
+from aldsgd.method.changes import note_assignment
 from aldsgd.method.construction import remembers
 from aldsgd.method.defaults import set_core, with_default_weights
 from aldsgd.method.step import ALONE, Exchange, Step
@@ -70,6 +71,8 @@ class Algorithm:
     meets_nobody = False
     #: Names of the attributes that a record keeps (``description``).
     described: tuple[str, ...] = ()
+    #: The attributes that cannot be assigned to a finished method, because its constructor derives others from them.
+    fixed_arguments: tuple[str, ...] = ("n", "core", "graphs", "rotation", "schedule", "alpha_rule", "codec")
     #: The seed that it has last taken from a run; None if it has its own seed, or needs none (``keep_seed``).
     run_seed: int | None = None
     seed: int
@@ -78,6 +81,10 @@ class Algorithm:
         super().__init_subclass__(**options)
         if "__init__" in vars(cls):
             cls.__init__ = remembers(cls.__init__)  # type: ignore[method-assign]
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        note_assignment(self, name, value)
+        super().__setattr__(name, value)
 
     def finish_construction(self) -> None:
         """Check the method. This is called after the outermost constructor, when a subclass has all its attributes."""

@@ -67,6 +67,7 @@ class Variants(Wrapper):
     parts: dict[str, Any] = {}
     #: The arguments that are attributes too, which a subclass may change in its constructor.
     stored_arguments = (*COEFFICIENTS, "order", "period", "steps_per_epoch", "candidates", "judge", "share")
+    fixed_arguments = (*Wrapper.fixed_arguments, "order", "judge", "shared")
     seed: int
     loss_leader: Choice
     degree_leader: Choice

@@ -57,7 +57,8 @@ def unread_coefficients(kind: type) -> list[str]:
     return [name for name in ("c1", "c2", "p1", "p2") if name not in read]
 
 
-def _builtin_base(kind: type) -> type:
+def builtin_base(kind: type) -> type:
+    """Return the nearest class of this package among a class and its bases."""
     return next(filter(ours, kind.__mro__))
 
 
@@ -83,7 +84,7 @@ def check_nothing_is_ignored(method: Any) -> None:
     if has_own_scores and method.judge not in ("batch", method.scores):
         raise ConfigError(f"{kind.__name__} has its own scores, so it takes no judge={method.judge!r}")
     for name in unread_coefficients(kind):
-        if method.base_arguments[name] != signature(_builtin_base(kind)).parameters[name].default:
+        if method.base_arguments[name] != signature(builtin_base(kind)).parameters[name].default:
             raise ConfigError(f"{kind.__name__}.coefficients_at does not read {name}, which would have no effect")
 
 
@@ -92,7 +93,7 @@ def check_spelling(kind: type) -> None:
     defined, read = _users_attributes(kind), names_read_by(kind)
     hooks = [name for name in (*CHOICES, "coefficients_at") if name not in defined]
     for name, value in defined.items():
-        is_unused = callable(value) and name not in read and not callable(getattr(_builtin_base(kind), name, None))
+        is_unused = callable(value) and name not in read and not callable(getattr(builtin_base(kind), name, None))
         meant = get_close_matches(name, hooks, n=1, cutoff=0.7) if is_unused else None
         # Each hook takes an argument besides self.
         if meant and len(signature(value).parameters) > isinstance(value, FunctionType):

@@ -36,7 +36,7 @@ def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[
         found["model"] = ADDRESS.sub("", repr(model)), shapes, _outputs_of_fixed_weights(model, trainer)
     if (loss := _loss_of_pattern(trainer.task.loss, trainer)) != _loss_of_pattern(task_of(trainer.data).loss, trainer):
         found["loss"] = loss
-    if code := _code_of(trainer.algorithm, trainer.data.name):
+    if code := _code_of(trainer.history.first, trainer.data.name):
         found["method"] = code
     if constants := trainer.constants.hash():
         found["constants"] = constants

@@ -1,6 +1,6 @@
 """Turn a run that was trained in Python into a record like those that the commands store."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import asdict, fields, replace
 from pathlib import Path
 from typing import Any
@@ -9,6 +9,8 @@ import torch
 
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.datasets import content_hash
+from aldsgd.method.algorithm import Algorithm, nested
+from aldsgd.method.changes import named_arguments
 from aldsgd.records.keys import key, stem, without_folders
 from aldsgd.records.merging import fingerprint_difference
 from aldsgd.records.provenance import environment
@@ -20,6 +22,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.fingerprint import fingerprint_of
 from aldsgd.training.options import TrainingOptions
 from aldsgd.training.resuming.identity import options_of
+from aldsgd.training.settings import Settings
 
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
@@ -34,8 +37,8 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         name: The label in tables; by default the class of the method.
         model: The name of a built-in model, if it is one.
     """
-    is_named = name is not None
-    name = type(trainer.algorithm).__name__ if name is None else name
+    is_named, method = name is not None, trainer.history.first
+    name = type(method).__name__ if name is None else name
     if not isinstance(name, str) or not name.strip():
         raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
     data, workers = content_hash(trainer.data), trainer.workers
@@ -46,8 +49,9 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         "workers": workers.n,
         # No command has a method of this name, so none can take the run for one of its own.
         "method": f"python:{name}",
-        **_method_fields(trainer),
-        **_setting_fields(trainer),
+        **_method_fields(method, trainer.settings.seed),
+        **({"method_changes": trainer.history.changes} if trainer.history.changes else {}),
+        **_setting_fields(trainer.settings),
     }
     # Runs with a name of the user's may draw their own split for each seed.
     fingerprint = fingerprint_of(trainer, with_model=model is None, with_split=not is_named)
@@ -61,7 +65,7 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         "content": {"data": data},
         "diverged": trainer.diverged,
         "fingerprint": fingerprint,
-        "arguments": [name for name, _ in _arguments("method", trainer.algorithm)],
+        "arguments": [name for name, _ in named_arguments(method)],
     }
     names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
@@ -73,7 +77,7 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
         return store.folder / run.file
-    run = _with_earlier_key(_without_new_options(run, store, trainer), store)
+    run = _with_earlier_key(_without_new_options(run, store, trainer.history.first), store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
@@ -91,9 +95,9 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
     return stored.file
 
 
-def _without_new_options(run: Run, store: RunStore, trainer: Any) -> Run:
+def _without_new_options(run: Run, store: RunStore, method: Algorithm) -> Run:
     """Let a run join the seeds that were saved before its method got an argument, if that has its default."""
-    defaults = {option.name for option in options_of("method", trainer.algorithm) if option.usual}
+    defaults = {option.name for option in options_of("method", method) if option.usual}
     defaults &= set(run.meta["extra"]["arguments"])
     for stored in store.runs():
         known = stored.meta.get("extra", {}).get("arguments", defaults)
@@ -118,35 +122,24 @@ def _without_clocks(run: Run) -> list[str]:
     return [line.rsplit(",", len(CLOCK_COLUMNS))[0] for line in run.text.splitlines()]
 
 
-def _method_fields(trainer: Any) -> dict[str, Any]:
+def _method_fields(method: Algorithm, seed: int) -> dict[str, Any]:
     """Return the graph and the arguments of the method, such as ``method_p1``, without a seed that is the run's."""
-    method: Any = trainer.algorithm
-    while not hasattr(method, "graphs") and hasattr(method, "core"):
-        method = method.core
-    graphs = getattr(method, "graphs", ())
+    graphs = next((each.graphs for each in nested(method) if hasattr(each, "graphs")), ())
     found: dict[str, Any] = {"graph": None, "graphs": 1}
     if isinstance(graphs, tuple) and graphs:
         found = {"graph": str(getattr(graphs[0], "name", "custom")).removesuffix(":A"), "graphs": len(graphs)}
     # Nobody has given these seeds, and their methods draw no random numbers.
-    methods = [("method", trainer.algorithm), *_arguments("method", trainer.algorithm)]
+    methods = [("method", method), *named_arguments(method)]
     unused_seeds = {f"{name}.seed" for name, each in methods if getattr(each, "run_seed", 0) is None}
-    for option in options_of("method", trainer.algorithm):
-        is_runs_seed = option.name.endswith(".seed") and (option.usual or option.value == trainer.settings.seed)
+    for option in options_of("method", method):
+        is_runs_seed = option.name.endswith(".seed") and (option.usual or option.value == seed)
         if option.value is not None and not is_runs_seed and option.name not in unused_seeds:
             found["method_class" if option.name == "method" else option.name.replace(".", "_")] = option.value
     return found
 
 
-def _arguments(name: str, method: Any) -> Iterator[tuple[str, Any]]:
-    """Yield the arguments of a method and of the methods among them, by names such as "method.core.weights"."""
-    for argument, value in getattr(method, "made_with", {}).items():
-        yield f"{name}.{argument}", value
-        yield from _arguments(f"{name}.{argument}", value)
-
-
-def _setting_fields(trainer: Any) -> dict[str, Any]:
+def _setting_fields(settings: Settings) -> dict[str, Any]:
     """Return the settings that differ from their defaults. A function or a list of shards is known only by its kind."""
-    settings = trainer.settings
     found = asdict(settings.link)
     if settings.clock is not None:
         found |= {"virtual": True} | {name: plain(value) for name, value in asdict(settings.clock).items()}

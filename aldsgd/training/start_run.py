@@ -7,6 +7,7 @@ import threading
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from copy import copy
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING, Any
 
@@ -188,6 +189,7 @@ def extend(result: Result, epochs: int, *, progress: bool = False, on_record: Wa
     settings = replace(finished.settings, epochs=finished.settings.epochs + epochs)
 
     def resume(trainer: Trainer) -> Result:
+        trainer.history = copy(finished.history)
         with tempfile.TemporaryDirectory() as folder:
             state.save(Checkpoints(folder, trainer.identity()), trainer.network)
             shown = progress and trainer.network.rank == 0

@@ -15,6 +15,7 @@ from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.cautions import warn_of_two_momenta
+from aldsgd.method.changes import MethodHistory
 from aldsgd.method.checks import checked
 from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.nonfinite import name_unsound
@@ -79,6 +80,8 @@ class Trainer:
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
         self.constants = RunConstants(self.algorithm, build, loss, *vars(settings).values())
         set_run_seed(self.algorithm, settings.seed)
+        #: The method as ``run`` has trained it.
+        self.history: MethodHistory | None = None
         #: Whether the run continues a checkpoint that has the defaults of version 0.8.
         self.former_defaults = False
         #: Whether the method has changed values that no checkpoint holds.
@@ -259,6 +262,7 @@ class Trainer:
         choose_engine(self)
         if rows:
             on_record(rows)
+        self.history = history = self.history or MethodHistory(self.algorithm)
         self._initial_attributes, self._variables = attributes(self.algorithm), ModuleVariables(self.algorithm)
         watching: AbstractContextManager = nullcontext()
         if store is not None:
@@ -274,6 +278,7 @@ class Trainer:
 
             def after_step(step: int, losses: Tensor | None) -> None:
                 progress_bar.update()
+                history.note(self.algorithm, step)
                 if on_step is not None:
                     on_step(step, losses)
 

@@ -40,7 +40,7 @@ class ADPSGD(Asynchronous):
     def __setattr__(self, name, value):
         super().__setattr__(name, value)
         if name == "seed":
-            self.draw = uniform("random neighbour", value)
+            vars(self)["draw"] = uniform("random neighbour", value)
 
     def start(self, i, net):
         net.compute(i)

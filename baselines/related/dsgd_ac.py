@@ -41,6 +41,7 @@ class AdaptiveConsensus(Wrapper):
 
     own, moves, positive = {"y": "row", "start": "number"}, True, True
     leads_first = True
+    fixed_arguments = (*Wrapper.fixed_arguments, "start")
 
     def __init__(self, core, power: Power = 3.0, start=0):
         checked_numbers(dict(start=start))

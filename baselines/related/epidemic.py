@@ -38,6 +38,8 @@ class EpidemicLearning(Algorithm):
     ``peers`` is s in the module docstring, and ``seed``, by default the run's, determines the graphs.
     """
 
+    fixed_arguments = (*Algorithm.fixed_arguments, "peers", "form")
+
     def __init__(self, n: int, peers: Peers = 3, form: Drawn = "oracle", seed: int | None = None):
         checked_counts(dict(workers=n))
         if peers >= n or form == "oracle" and n * peers % 2:

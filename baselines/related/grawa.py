@@ -47,6 +47,7 @@ class GRAWA(Algorithm):
     """
 
     described = ("tau", "c2", "p2", "layers", "norms")
+    fixed_arguments = (*Algorithm.fixed_arguments, "layers")
 
     def __init__(
         self, n: int, tau: Period = 32, c2: Pull = 0.5, p2: Prox = 0.01, layers=False, norms: Norms = "training"

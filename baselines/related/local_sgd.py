@@ -28,6 +28,8 @@ class LocalSteps(Wrapper):
         merge: The step after which all workers average all their models, or None.
     """
 
+    fixed_arguments = (*Wrapper.fixed_arguments, "late", "merge")
+
     def __init__(self, core: Algorithm, tau: Period = 8, post=0, late=0, merge: int | None = None):
         for name, value in (("post", post), ("late", late)):
             if whole(value, name) < 0:

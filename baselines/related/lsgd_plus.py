@@ -40,6 +40,7 @@ class LSGDPlus(Algorithm):
     """
 
     described = ("tau", "c", "lead", "p", "score")
+    fixed_arguments = (*Algorithm.fixed_arguments, "c")
 
     def __init__(
         self, n: int, tau: Period = 16, c: Pull = 0.1, lead: Lead = None, p: Prox = 0.1, score: Score = "drop"

@@ -41,6 +41,8 @@ class StreamingDiLoCo(OuterStep):
     ``nu`` and ``mu``, are those of ``OuterStep``.
     """
 
+    fixed_arguments = (*OuterStep.fixed_arguments, "tau", "delay", "form")
+
     def __init__(
         self, core: Any, tau: Period = 100, fragments: Fragments = 4, delay: Delay = 1, keep: Keep = 0.5, **outer: Any
     ):

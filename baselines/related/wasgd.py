@@ -59,6 +59,7 @@ class WASGD(Algorithm):
 
     state = {"centre": "row", "loss": "number"}
     described = ("beta", "tau", "sharpness")
+    fixed_arguments = (*Algorithm.fixed_arguments, "sharpness")
 
     def __init__(self, n: int, beta: Beta = 0.9, tau: Period = 16, sharpness: Sharpness = None):
         self.n, self.beta, self.tau, self.sharpness = n, beta, tau, sharpness

@@ -27,9 +27,10 @@ def linear():
 
 @pytest.mark.parametrize("hook", UNCALLED_HOOKS)
 def test_a_hook_that_is_never_called_is_an_error_wherever_it_was_attached(hook):
-    derived, instance = type("Mine", (DPSGD,), {hook: lambda *arguments: None})(ring(4)), DPSGD(ring(4))
-    setattr(instance, hook, lambda *arguments: None)
-    for method in (derived, instance, ALDSGD(derived)):
+    derived = type("Mine", (DPSGD,), {hook: lambda *arguments: None})(ring(4))
+    with pytest.raises(ConfigError, match=f"setting {hook} would not take effect"):
+        setattr(DPSGD(ring(4)), hook, lambda *arguments: None)
+    for method in (derived, ALDSGD(derived)):
         with pytest.raises(ConfigError, match=f"{hook} is never called.* update"):
             end(method)
 

@@ -308,7 +308,7 @@ def test_a_checkpoint_opens_in_a_later_version_under_another_python_and_torch(tm
     path.write_text(json.dumps(record | {"sha256": checkpoint._digest(record)}))
     made = ALDSGD.__init__
     monkeypatch.setattr(
-        ALDSGD, "__init__", lambda self, *core, **own: made(self, *core, **own) or setattr(self, "a", 1)
+        ALDSGD, "__init__", lambda self, *core, **own: made(self, *core, **own) or vars(self).update(a=1)
     )
     printed = nn.BatchNorm1d.extra_repr
     monkeypatch.setattr(nn.BatchNorm1d, "extra_repr", lambda self: re.sub("bias=True, ", "", printed(self)))

@@ -182,7 +182,7 @@ def test_a_version_with_further_attributes_and_options_goes_on(tmp_path, monkeyp
         return nn.Sequential(nn.Flatten(), nn.Linear(64, 10), nn.BatchNorm1d(10))
 
     before, made = identity(ALDSGD(DPSGD(line(4))), build), ALDSGD.__init__
-    later = wraps(made)(lambda self, *core, **own: made(self, *core, **own) or setattr(self, "new", 1))
+    later = wraps(made)(lambda self, *core, **own: made(self, *core, **own) or vars(self).update(new=1))
     monkeypatch.setattr(ALDSGD, "__init__", later)
     monkeypatch.setattr(nn.BatchNorm1d, "extra_repr", lambda self: "printed otherwise")
     later = identity(ALDSGD(DPSGD(line(4))), build)

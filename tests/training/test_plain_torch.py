@@ -368,8 +368,7 @@ def test_wherever_a_method_keeps_something_a_run_that_goes_on_lacks_it(where, sa
 @pytest.mark.parametrize(("where", "said"), [("kept", "changes its kept"), ("m", "keeps m in"), ("nowhere", None)])
 def test_a_loop_that_saves_is_told_what_a_method_keeps_elsewhere(where, said):
     model, method = nn.Linear(4, 3), Remembers(line(2), where)
-    method.n = 1
-    method.step = lambda t: Step()
+    vars(method).update(n=1, step=lambda t: Step())
     optimizer = DecentralizedOptimizer(torch.optim.SGD(model.parameters(), lr=0.1), model, method)
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")

@@ -89,5 +89,5 @@ def _with_former_defaults(algorithm: Algorithm) -> Algorithm:
         algorithm = deepcopy(algorithm)
         set_run_seed(algorithm, 0)
         for method in nested(algorithm):
-            method.run_seed = None
+            vars(method)["run_seed"] = None
     return algorithm

@@ -23,6 +23,7 @@ from torch import Tensor, nn
 import aldsgd
 from aldsgd.data.datasets import content_hash
 from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.changes import ASSIGNED
 from aldsgd.method.checks import check_step
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.network.cluster import independence_hint
@@ -73,11 +74,11 @@ def options_of(name: str, value: Any, usual: Any = ..., own: bool = False, commo
         known = type(value).__name__
         made = {e.name: e.default if e.default_factory is MISSING else e.default_factory() for e in fields(value)}
         parts = {entry.name: (getattr(value, entry.name), made[entry.name]) for entry in fields(value) if entry.compare}
-    elif known is ... and isinstance(value, list | tuple):
-        parts = {str(k): (part, ...) for k, part in enumerate(value)}
+    elif known is ... and isinstance(value, list | tuple | dict):
+        parts = {str(k): (part, ...) for k, part in (value.items() if isinstance(value, dict) else enumerate(value))}
     if known is not ...:
         short = known if len(text := json.dumps(known)) <= LONGEST else digest(text)
-        yield Option(name, short, own or known == plain(usual), common)
+        yield Option(name, short, (own or known == plain(usual)) and ASSIGNED not in name, common)
     for key, (part, default) in parts.items():
         yield from options_of(f"{name}.{key}", part, default, own, common and key not in private)
 
