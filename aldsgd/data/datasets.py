@@ -162,6 +162,18 @@ class Data:
         the proportions of the classes, and copies of its samples leave the training set too. In a built-in data set, it
         is spread evenly over the classes. Raises ConfigError if either part would be empty.
         """
+        held, unused = self.held_out_masks(count)
+        return replace(
+            self,
+            train_inputs=self.train_inputs[~unused],
+            train_targets=self.train_targets[~unused],
+            test_inputs=self.train_inputs[held],
+            test_targets=self.train_targets[held],
+            origin=after(self.origin, Data.held_out, count),
+        )
+
+    def held_out_masks(self, count: int) -> tuple[Tensor, Tensor]:
+        """Return the masks (N,) of the samples that ``held_out`` evaluates on, and of all that it takes out."""
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):
             raise ConfigError(
@@ -176,14 +188,7 @@ class Data:
             unused = torch.isin(original, original[held])
         if unused.all():
             raise ConfigError(f"all training samples are copies of the {count} that are held out; hold out fewer")
-        return replace(
-            self,
-            train_inputs=self.train_inputs[~unused],
-            train_targets=labels[~unused],
-            test_inputs=self.train_inputs[held],
-            test_targets=labels[held],
-            origin=after(self.origin, Data.held_out, count),
-        )
+        return held, unused
 
     def _choose(self, targets: Tensor, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
         """Return a mask (N,) of ``count`` samples: equally many of each class, or the same share of each."""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import DRAWS, Exchange, Step
+from aldsgd.support.errors import ConfigError
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -50,7 +51,10 @@ def advance(
         state.t = network.step
     scores = LeaderScores(network, step, state)
     held = algorithm.follows_gradients and getattr(local, "lost", False)
-    for exchange in step.exchanges if held else algorithm.update(step, state, gradients, local):
+    if (exchanges := step.exchanges if held else algorithm.update(step, state, gradients, local)) is None:
+        name = type(algorithm).__name__
+        raise ConfigError(f"{name}.update must yield its exchanges, as in: yield from super().update(...)")
+    for exchange in exchanges:
         carry_out(exchange, network, state, scores, local.lr)
 
 

@@ -1,6 +1,7 @@
 """Turn the two functions that choose AL-DSGD's leaders into the selection matrices S_N and S_tau."""
 
 import math
+import warnings
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
@@ -23,6 +24,8 @@ Choice = Callable[..., "Tensor"]
 CHOICES = ("loss_leader", "degree_leader")
 #: The first steps, in which several processes check that a choice treats each row by itself.
 CHECKED_STEPS = 8
+#: From such a loss on, exp(-loss) and the like underflow, and invalid weights are due to the run and not to the choice.
+DIVERGING_LOSS = 100.0
 
 
 def takes_step(function: Callable[..., Any]) -> bool:
@@ -121,10 +124,17 @@ class OwnLeaders(Leaders):
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(torch_seed("own leaders", self.seed, index, hood.step))
             weights = choice(table) if (t := self.given_steps[index]) is None else choice(table, t=t)
-        return self._checked(choice, weights, hood)[is_hosted]
+        is_diverging = not bool((losses < DIVERGING_LOSS).all())
+        return self._checked(choice, weights, hood, has_none, is_diverging)[is_hosted]
 
-    def _checked(self, choice: Choice, weights: Any, hood: "Neighbourhood") -> "Tensor":
-        """Return the weights as entries (E,). Raises ConfigError unless those of the hosted workers are a selection."""
+    def _checked(
+        self, choice: Choice, weights: Any, hood: "Neighbourhood", has_none: "Tensor", is_diverging: bool
+    ) -> "Tensor":
+        """Return the weights as entries (E,). A worker without a candidate leads itself.
+
+        Raises ConfigError unless the weights of the hosted workers are a selection. In a run that is diverging, they
+        become NaN instead, so that it ends like any other diverged run.
+        """
         import torch
 
         whole = hood.whole
@@ -135,16 +145,19 @@ class OwnLeaders(Leaders):
                 f"{_name_of(choice)} returned {found}; return weights of the table's shape {shape}, such as "
                 "table.one_hot(columns)"
             )
-        weights = weights.detach().double()
+        weights = weights.detach().double().where(~has_none[:, None], torch.eye(1, shape[1]))
         for is_wrong, problem, remedy in (
             (~weights.isfinite(), "that are not finite", "losses and degrees are infinite outside table.is_candidate"),
             (whole.is_padding & (weights != 0), "for neighbours that it lacks", "multiply by table.is_candidate"),
             ((weights.sum(dim=1, keepdim=True) - 1).abs() > 1e-6, "that do not sum to one", "normalise over dim=1"),
         ):
             if wrong := set(is_wrong.nonzero()[:, 0].tolist()).intersection(hood.workers):
-                raise ConfigError(
-                    f"at step {hood.step}, {_name_of(choice)} gave worker {min(wrong)} weights {problem}; {remedy}"
-                )
+                found = f"at step {hood.step}, {_name_of(choice)} gave worker {min(wrong)} weights {problem}"
+                if not is_diverging:
+                    raise ConfigError(f"{found}; {remedy}")
+                warnings.warn(f"the run diverged: {found}", stacklevel=2)
+                weights[sorted(wrong)] = math.nan
+                break
         return whole.flatten(weights)
 
 

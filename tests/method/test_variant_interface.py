@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 import torch
 
-from aldsgd import ALDSGD, DPSGD, ConfigError
-from aldsgd.graphs import line, paper_graph
+from aldsgd import ALDSGD, DPSGD, ConfigError, Data, load, train
+from aldsgd.graphs import line, paper_graph, ring
 from aldsgd.method import leader_variants
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.checks import checked
@@ -137,6 +137,27 @@ def test_a_choice_that_combines_rows_is_rejected_only_in_several_processes():
 def test_weights_that_are_no_selection_are_rejected(choice, message):
     with pytest.raises(ConfigError, match=message):
         matrix_of(with_leader(choice))
+
+
+@pytest.mark.parametrize("scores", [lambda table: table.degrees.clamp(min=0), lambda table: (-table.losses).exp()])
+def test_a_run_that_diverges_is_not_blamed_on_its_choice_of_leaders(scores):
+    def in_proportion(self, table):
+        return scores(table) / scores(table).sum(dim=1, keepdim=True)
+
+    inputs = torch.randn(400, 4, generator=torch.Generator().manual_seed(0))
+    data = Data.from_arrays(inputs[:320], inputs[:320].sum(dim=1), inputs[320:], inputs[320:].sum(dim=1))
+    with pytest.warns(UserWarning, match="the run diverged|sent values that are not finite"):
+        result = train(with_leader(in_proportion), "mlp", data, epochs=3, batch=4, lr=30)
+    assert np.isnan(result.final["mean_r2"])
+
+
+def test_an_update_that_does_not_yield_is_named():
+    class Forgetful(ALDSGD):
+        def update(self, step, state, gradients, local):
+            super().update(step, state, gradients, local)
+
+    with pytest.raises(ConfigError, match="Forgetful.update must yield"):
+        train(Forgetful(DPSGD(ring(4))), "mlp", load("digits"), epochs=1)
 
 
 def test_coefficients_and_the_update_get_the_step():
