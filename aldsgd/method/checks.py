@@ -92,7 +92,7 @@ def check_hooks(algorithm: Algorithm) -> None:
             if _accepts(function, arguments) and not _is_helper(method, hook):
                 raise ConfigError(
                     f"{name}.{hook} is never called; move its code into update(step, state, gradients, local) or "
-                    "step(t) (docs/upgrading.md)"
+                    "step(t) (docs/custom_methods.md)"
                 )
 
 

@@ -30,8 +30,8 @@ from aldsgd.support.statistics import by_seed
 from baselines.discovery import label_of
 from experiments.report.runs import REFERENCE
 from experiments.running.configuration import DEFAULTS
+from experiments.running.outdated import lost_its_defaults
 from experiments.running.versions.present import is_of_code_on_disk
-from experiments.running.versions.replaced_defaults import replaced_defaults
 from experiments.study.fields import Record, agree, own_fields
 from experiments.study.results import ListedTrial, Row
 
@@ -136,8 +136,7 @@ def parse_fields(text: str) -> dict[str, Any]:
 
 def _label(run: Run) -> str:
     """Return the label of a run's method, which says if the run lacks defaults of the user's class."""
-    names = replaced_defaults(run)
-    return f"{label_of(run)} without its {' and '.join(names)}" if names else label_of(run)
+    return f"{label_of(run)} without its defaults" if lost_its_defaults(run) else label_of(run)
 
 
 def rows_of(runs: Iterable[Run]) -> list[Row]:

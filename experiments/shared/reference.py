@@ -16,7 +16,6 @@ from aldsgd.graphs.links import Arcs, Pairs
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
-from aldsgd.method.step import Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.workers.optimizer import LocalRule
 from baselines.discovery import METHODS, module_of
@@ -93,52 +92,26 @@ class Watched(LocalNetwork):
         super().average(models)
 
 
-class Run:
-    """A method on the problem. What a mistaken code does otherwise is a method to override."""
-
-    network: type[Watched] = Watched
-    late = 0  # steps by which the rate is
-
-    def __init__(self, config: RunConfig, problem: Problem):
-        self.config, self.problem = config, problem
-        self.algorithm: Algorithm = checked(config.algorithm(EPOCH))
-
-    def step(self, t: int) -> Step:
-        """What is exchanged."""
-        return self.algorithm.step(t)
-
-    def gradients(self, x: torch.Tensor, t: int) -> torch.Tensor:
-        """Along which the workers move."""
-        return self.problem.gradients(x, t)
-
-    def mixed(self, step: Step, buffer: torch.Tensor) -> None:
-        """What else happens to the momentum of the local rule, after the exchange."""
-
-    def models(self) -> Iterator[tuple[list, dict[str, list]]]:
-        """After each step all models, and what was sent in it, by name."""
-        n, centres = self.algorithm.n, self.algorithm.centres
-        network, x = self.network(n, centres), self.problem.start.repeat(n + centres, 1)
-        state = started(self.algorithm, x, self.problem.shapes)
-        local = LocalRule(x[:n], range(n), self.config.settings(), EPOCH, self.problem.shapes)
-        for t in range(STEPS):
-            step, network.step, network.sent = self.step(t), t, []
-            local.again = lambda t=t: self.gradients(x[:n], t)  # type: ignore[misc]
-            state.receiver = lambda who, models, t=t: torch.stack(
-                [self.problem.losses(model.expand(n, -1), t + 1)[i] for i, model in zip(who, models, strict=True)]
-            )
-            local.acting = None if step.acting is None else [*step.acting]
-            gradients, losses = self.gradients(x[:n], t), self.problem.losses(x[:n], t)
-            advance(self.algorithm, step, network, state, gradients, local, losses)
-            for kept in local.own[0].optimizer.state.values():
-                if "momentum_buffer" in kept:
-                    self.mixed(step, kept["momentum_buffer"])
-            if t >= self.late:
-                local.next()
-            sent: dict[str, list] = {}
-            names = [name for exchange in step.exchanges for name in exchange.payload]
-            for name, rows in zip(names, network.sent, strict=True):
-                sent[f"{name}, again" if name in sent else name] = rows
-            yield x.tolist(), sent
+def trajectory(algorithm: Algorithm, config: RunConfig, problem: Problem) -> Iterator[tuple[list, dict[str, list]]]:
+    """Yield all models after each step of a method on the problem, and what was sent in that step, by name."""
+    n, centres = algorithm.n, algorithm.centres
+    network, x = Watched(n, centres), problem.start.repeat(n + centres, 1)
+    state = started(algorithm, x, problem.shapes)
+    local = LocalRule(x[:n], range(n), config.settings(), EPOCH, problem.shapes)
+    for t in range(STEPS):
+        step, network.step, network.sent = algorithm.step(t), t, []
+        local.again = lambda t=t: problem.gradients(x[:n], t)  # type: ignore[misc]
+        state.receiver = lambda who, models, t=t: torch.stack(
+            [problem.losses(model.expand(n, -1), t + 1)[i] for i, model in zip(who, models, strict=True)]
+        )
+        local.acting = None if step.acting is None else [*step.acting]
+        advance(algorithm, step, network, state, problem.gradients(x[:n], t), local, problem.losses(x[:n], t))
+        local.next()
+        sent: dict[str, list] = {}
+        names = [name for exchange in step.exchanges for name in exchange.payload]
+        for name, rows in zip(names, network.sent, strict=True):
+            sent[f"{name}, again" if name in sent else name] = rows
+        yield x.tolist(), sent
 
 
 def gossip_of(algorithm: Algorithm, t: int) -> list[list[list[float]]]:
@@ -151,15 +124,15 @@ def gossip_of(algorithm: Algorithm, t: int) -> list[list[list[float]]]:
 def recorded(name: str, problem: Problem) -> dict[str, Any]:
     """What the file of a method holds."""
     config = configurations()[name]
-    run, record = Run(config, problem), config.record()
+    algorithm, record = checked(config.algorithm(EPOCH)), config.record()
     matrices: list[list[list[float]]] = []
     links: list[list[int]] = []
     for t in range(STEPS):
         links.append([])
-        for matrix in gossip_of(run.algorithm, t):
+        for matrix in gossip_of(algorithm, t):
             matrices += [matrix] * (matrix not in matrices)
             links[-1].append(matrices.index(matrix))
-    steps = list(run.models())
+    steps = list(trajectory(algorithm, config, problem))
     names = dict.fromkeys(key for _, sent in steps for key in sent)
     options = {"momentum"}.union(*(entry.defaults for entry, _ in config.parts))
     return {
@@ -168,7 +141,7 @@ def recorded(name: str, problem: Problem) -> dict[str, Any]:
         "options": {key: record[key] for key in sorted(options & record.keys())},
         "matrices": matrices,
         "links": links,
-        "acting": [run.algorithm.step(t).acting for t in range(STEPS)],
+        "acting": [algorithm.step(t).acting for t in range(STEPS)],
         "models": [models for models, _ in steps],
         "sent": {key: [sent.get(key) for _, sent in steps] for key in names},
     }

@@ -3,10 +3,7 @@
     python -m experiments.tools.check FILE
 
 FILE holds the models that your code computes on the small problem in results/reference.
-results/FORMAT.md shows how to write it. If the trajectories differ, the command names known causes
-that would explain it: another form of the method, a wrong sign, another order of mixing, gradient
-step and momentum, a schedule or learning rate that is one step late, or a missing neighbour. It
-takes seconds, and exits with 1 if anything differs.
+results/FORMAT.md shows how to write it. The command takes seconds, and exits with 1 if anything differs.
 
 problem.json has these entries:
 - start, shapes: the initial model x of all four workers (5 numbers), and the tensors in it.
@@ -39,9 +36,7 @@ Without it, --certify only lists the edited files, and exits with 1 if there are
 """
 
 import json
-import warnings
 from collections.abc import Iterator
-from contextlib import suppress
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -187,26 +182,9 @@ def judged(path: Path, tolerance: float) -> tuple[str, bool]:
                 f"{path}: not as {name} from step {t} on (the first is 0): {quantity} of worker {worker}: "
                 f"{rows[worker, number]:.6g}, where {expected[worker, number]:.6g} is right"
             )
-            # Known mistakes are told by the models, of which right ones would fit any that changes nothing.
-            moved = apart(found["models"], right["models"][: len(found["models"])], tolerance).any()
-            known = named(found["models"], names[name], tolerance) if moved else None
-            return text + (f"\n    {known}" if known else ""), False
+            return text, False
         gap = max(gap, abs(rows - expected).max())
     return f"{path}: as {name} in {len(found['models'])} steps, to {gap:.1g}", True
-
-
-def named(models: list, config: Any, tolerance: float) -> str | None:
-    """The other form of the method, or the mistake, that gives these models; None where none is known."""
-    from experiments.shared.known_mistakes import explanations
-    from experiments.shared.reference import Problem
-
-    problem = Problem(read(FOLDER / "problem.json"))
-    for name, kind, other in explanations(config):
-        with suppress(Exception), warnings.catch_warnings(action="ignore"):  # a mistake that this method cannot make
-            steps = zip(models, kind(other, problem).models(), strict=False)
-            if not any(apart(rows, expected, tolerance).any() for rows, (expected, _) in steps):
-                return name
-    return None
 
 
 def checked(path: Path, file: dict[str, Any], right: dict[str, list]) -> dict[str, list]:

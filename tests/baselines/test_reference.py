@@ -107,39 +107,25 @@ def mixed_momentum(p, o):
 
 
 @pytest.mark.parametrize(
-    "name, kind, code, known",
+    "name, kind, code",
     [
-        ("dpsgd", Opposite, equations.dpsgd, "the sign of the gradient"),
-        ("diloco", equations.Problem, outer_sign, "the sign of the outer gradient"),
-        ("diloco", equations.Problem, heavy_ball, "the outer momentum is heavy ball, not Nesterov's"),
-        ("matcha", equations.Problem, mixed_first, "models are mixed before the local step"),
-        ("dpsgd_momentum", equations.Problem, mixed_momentum, "the momentum is mixed with the models"),
-        ("matcha", LateLinks, equations.matcha, "the schedule is one step late"),
-        ("slowmo", Late, equations.slowmo, "the learning rate is one step late"),
-        ("gt", Deaf, equations.gt, "worker 2 does not hear worker 0"),
+        ("dpsgd", Opposite, equations.dpsgd),
+        ("diloco", equations.Problem, outer_sign),
+        ("diloco", equations.Problem, heavy_ball),
+        ("matcha", equations.Problem, mixed_first),
+        ("dpsgd_momentum", equations.Problem, mixed_momentum),
+        ("matcha", LateLinks, equations.matcha),
+        ("slowmo", Late, equations.slowmo),
+        ("gt", Deaf, equations.gt),
     ],
 )
-def test_mistakes_are_found_and_named(name, kind, code, known, tmp_path):
+def test_mistakes_are_found(name, kind, code, tmp_path):
     problem = kind(FOLDER, name)
     said, right = check.judged(written(tmp_path, name, code(problem, problem.reference["options"])), 1e-4)
-    assert not right and f"not as {name} from step" in said and said.endswith(f"known mistake: {known}")
+    assert not right and f"not as {name} from step" in said
 
 
-@pytest.mark.parametrize(
-    "name, code, other",
-    [
-        ("dpsgd", equations.dpsgd_cwa, "dpsgd_cwa, D-PSGD, combine while adapting"),
-        ("dpsgd_cwa", equations.dpsgd, "dpsgd, D-PSGD"),
-    ],
-)
-def test_another_method_of_its_kind_is_no_mistake(name, code, other, tmp_path):
-    """D-PSGD as first published mixes while it adapts."""
-    problem = equations.Problem(FOLDER, name)
-    said, right = check.judged(written(tmp_path, name, code(problem, problem.reference["options"])), 1e-4)
-    assert not right and said.endswith(f"\n    it is {other}")
-
-
-def test_right_models_are_no_known_mistake_where_only_what_is_sent_differs(tmp_path):
+def test_a_difference_in_what_is_sent_is_found(tmp_path):
     file = check.read(FOLDER / "gt.json")
     name = next(iter(file["sent"]))
     file["sent"][name][2][0][0] += 1
@@ -147,7 +133,7 @@ def test_right_models_are_no_known_mistake_where_only_what_is_sent_differs(tmp_p
     assert not right and f"sent {name} of worker 0: " in said and "\n" not in said
 
 
-def test_what_is_unknown_is_only_placed(tmp_path):
+def test_the_first_step_and_worker_that_differ_are_named(tmp_path):
     steps = by_equation("diloco")
     steps[5][2, 3] += 1
     said, right = check.judged(written(tmp_path, "diloco", steps), 1e-4)

@@ -17,7 +17,7 @@ from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from experiments.tools.bench import __main__ as bench
-from experiments.tools.bench import agreement, common, gpu, network, wide
+from experiments.tools.bench import common, gpu, network, wide
 from experiments.tools.bench.common import Steps, plain_steps
 from experiments.tools.bench.plain import BATCH, DECAY, LR, PlainTraining
 from experiments.tools.bench.ranks import on_ranks
@@ -37,7 +37,6 @@ def measured(monkeypatch, tmp_path):
         monkeypatch.setattr(
             wide, f"measure_{part}", lambda *_, part=part, **__: (began.append(part) or ROW for _ in "1")
         )
-    monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
     monkeypatch.setattr(gpu, "rows", lambda *_: began.append("gpu") or [])
     return began
 
@@ -54,7 +53,6 @@ def measured(monkeypatch, tmp_path):
     (gpu, ["--quick", "--workers", "0"], "must be 1 or more"),
     (gpu, ["--quick", "--batches", "2", "-1"], "must be 1 or more"),
     (gpu, ["--quick", "--results", "file"], "cannot be written"),
-    (agreement, ["--results", "file"], "cannot be written"),
     (bench, ["--engines", "--data", "."], "leave out --data"),
 ])  # fmt: skip
 def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arguments, message):
@@ -94,7 +92,6 @@ def small(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
     (bench, "speed", [], 19),
-    (agreement, "engines", ["--models", "logistic"], 3),
     (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
 ])  # fmt: skip

@@ -424,7 +424,6 @@ def test_without_any_option_the_defaults_are_the_run(monkeypatch):
         ("__main__", ["--quick"]),
         ("__main__", ["--network"]),
         ("__main__", ["--gpu", "--quick"]),
-        ("agreement", []),
         ("gpu", ["--quick"]),
     ],
 )

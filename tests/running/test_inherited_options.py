@@ -2,6 +2,7 @@
 
 import argparse
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -12,6 +13,7 @@ from baselines.discovery import method
 from experiments import run
 from experiments.report.selections import rows_of
 from experiments.running.configuration import RunConfig, from_record
+from experiments.running.outdated import lost_its_defaults, outdated
 from experiments.running.run_options import add_method_options, configuration, read_method_options, run_parser
 from experiments.shared.trials import Trial
 from experiments.study.changing import apply_overrides
@@ -152,10 +154,19 @@ def test_a_run_whose_defaults_were_replaced_is_not_shown_as_the_variant(tmp_path
     assert call(run, "--method", "my_variants:Preset", "--selection", "argmin", "--c2", "0.1", *SHORT).code == 0
     assert call(run, "--method", "my_variants:Plain", *SHORT).code == 0
     runs = RunStore(tmp_path / "my_results").runs()
-    for version, label in (("0.10.0", "Preset without its c2 and p1 and selection"), ("0.11.0", "Preset")):
+    for version, label in (("0.10.0", "Preset without its defaults"), ("0.11.0", "Preset")):
         for each in runs:
             each.meta["environment"]["versions"]["aldsgd"] = version
         assert sorted(row.label for row in rows_of(runs)) == ["Plain", label]
+        assert sum(bool(outdated(each)) for each in runs) == (version == "0.10.0")
+
+
+@pytest.mark.parametrize(
+    "name, is_lost", [("Seeded", True), ("Forced", False), ("Derived", False), ("FixedSeed", False)]
+)
+def test_only_a_class_with_defaults_in_its_keywords_lost_them(name, is_lost):
+    record = RunConfig(method="aldsgd").record() | {"method": f"my_variants:{name}"}
+    assert lost_its_defaults(SimpleNamespace(config=record, meta={})) == is_lost
 
 
 def test_an_entry_of_a_variant_has_its_label_and_all_options():

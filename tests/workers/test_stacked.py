@@ -7,8 +7,7 @@ below measures it with the plain path against itself). No two implementations th
 within 1e-4 in float32 for ten steps, or 1e-9 in float64 for twenty. So its free run in float64 has lr 2e-4, at lr 0.05
 each step starts from the plain path's state, and in float32 the gradients of both paths are compared with
 float64. How far a free run drifts apart depends on the processor, too: so the steps of VGG-16, and those in float32,
-start from the plain path's state as well. For time, VGG-16 takes one step and WRN-28-10 is narrowed; twenty steps of
-both are recorded by experiments/tools/bench/agreement.py.
+start from the plain path's state as well. For time, VGG-16 takes one step and WRN-28-10 is narrowed.
 """
 
 import statistics
@@ -39,10 +38,10 @@ from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
-from experiments.tools.bench.agreement import difference, equalise, random_batch, side_by_side, take_step
 from experiments.tools.bench.common import Steps
 from tests.helpers.pretended_gpu import GPU, NAME, REAL_GPU
 from tests.helpers.stepping import take
+from tests.helpers.two_engines import difference, equalise, random_batch, side_by_side, take_step
 
 pytestmark = pytest.mark.long
 
