@@ -31,7 +31,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
@@ -221,8 +220,8 @@ def build_parser() -> Parser:
     add(
         "--full",
         action="store_true",
-        help="for your own schedule, show the leaders and the bound in a terminal too; a coefficient or a constant "
-        "implies this, and a pipe gets them anyway, except with --probe",
+        help="for your own schedule, show the assumptions and the bound in a terminal too; leaders or a constant "
+        "imply this, and a pipe gets them anyway, except with --probe",
     )
     add(
         "--figure",
@@ -231,8 +230,8 @@ def build_parser() -> Parser:
         const=True,
         default=None,
         metavar="FILE",
-        help="draw the groups of workers for --matrix, --probe or --method (default file: groups.png); otherwise, and "
-        "with --full, draw the contraction rate over alpha and the leaders' weight (contraction_rate.png)",
+        help="for unedited AL-DSGD, draw the contraction rate over alpha and the leaders' weight (default file: "
+        "contraction_rate.png); otherwise, draw the groups of workers (groups.png)",
     )
     add(
         "--report",
@@ -250,13 +249,6 @@ def build_parser() -> Parser:
         help="apply the exit code 1 to the paper's setting too, and not only to a method or a schedule that you choose",
     )
     return parser
-
-
-def _asks_about_leaders(options: Mapping[str, Any]) -> bool:
-    """Return whether the options concern more than the user's own schedule."""
-    names = {name for _, name, _ in (*COEFFICIENTS, *CONSTANTS)} | {"order", "force_scale", "steps"}
-    is_own_schedule = bool(options.keys() & {"matrix", "method", "graph"})
-    return not is_own_schedule or bool(options.keys() & names)
 
 
 def _print_csv(
@@ -278,12 +270,11 @@ def _print_text(
     print(as_text(setting, checks, width, notes=notes, summary_only=summary_only), end="", flush=True)
 
 
-def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, with_leaders: bool) -> None:
+def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None) -> None:
     if not setting.has_matrices:
         print("No figure was drawn, because no mixing matrix describes the code.", file=sys.stderr)
         return
-    has_map = checks["weight_range"].method != "none" or not setting.is_judged_by_c
-    if has_map and (with_leaders or (setting.has_modelled_base and setting.method is None)):
+    if checks["weight_range"].method != "none":
         path = save_figure(plot_rate_map(setting, checks), path, default="contraction_rate.png")
     else:
         from figures.paper.graph import plot_groups  # which imports matplotlib
@@ -322,19 +313,17 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if network:
         constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
-    with_leaders = full or bool(network) or _asks_about_leaders(options) or setting.is_judged_by_c
-    summary_only = output_format == "table" and not with_leaders and (sys.stdout.isatty() or probe is not None)
-    leaders = not summary_only or (figure is not None and setting.has_modelled_base)
-    if report is not None and not with_leaders and figure is None:
-        leaders = summary_only = False  # a report is about the method, and not about AL-DSGD on top of it
-    checks = check_assumptions(setting, leaders=leaders)
+    constants_given = options.keys() & {"steps", *(name for _, name, _ in CONSTANTS)}
+    needs_table = full or network or constants_given or report or setting.is_judged_by_c
+    summary_only = output_format == "table" and not needs_table and (sys.stdout.isatty() or probe is not None)
+    checks = check_assumptions(setting, leaders=not summary_only)
 
     if output_format == "csv":
         _print_csv(setting, checks, notes, files, probe)
     else:
         _print_text(setting, checks, notes, summary_only=summary_only, with_verdict=not (options or network))
     if figure is not None:
-        _draw(setting, checks, figure if isinstance(figure, Path) else None, with_leaders=with_leaders)
+        _draw(setting, checks, figure if isinstance(figure, Path) else None)
     if report is not None:
         from experiments.cli.checker_report import write_report  # which imports matplotlib
 
@@ -344,7 +333,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
             named, setting, checks, origin, notes=notes, with_verdict=not (options or network), split=split
         ):
             print(f"Wrote {path}", file=sys.stderr)
-    is_own_setting = bool(options.keys() - {name for _, name, _ in CONSTANTS} - {"steps"})
+    is_own_setting = bool(options.keys() - constants_given)
     if (strict or is_own_setting) and not (checks["connected"].holds and checks["consensus"].holds):
         sys.exit(1)
 

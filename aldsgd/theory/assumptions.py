@@ -9,7 +9,7 @@ from typing import Any
 
 from aldsgd.theory.base_rows import WRONG_ROWS, check_edges, check_every_step, check_long_run, check_window
 from aldsgd.theory.bound_rows import WRONG_UPDATE, check_bound
-from aldsgd.theory.leader_rows import check_leaders
+from aldsgd.theory.leader_rows import check_alpha_range, check_leaders
 from aldsgd.theory.leader_verdicts import LEADER_ROWS
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, join_phases
@@ -53,13 +53,16 @@ ASSUMPTIONS = {
 # fmt: on
 
 
-def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, **options: Any) -> dict[str, Check]:
+def check_assumptions(
+    setting: Setting | type | None = None, *, leaders: bool = True, **options: Any
+) -> dict[str, Check]:
     """Check every assumption of the theory for one configuration.
 
     Args:
-        setting: the configuration. Alternatively, pass the arguments of ``Setting`` as keywords, for example
-            ``check_assumptions(graph="ring", workers=12, alpha=0.3, w_n=0.1)``. The default is the paper's setting.
-        leaders: whether to compute the rows on AL-DSGD's leaders and on the range of alpha, which take the longest.
+        setting: the configuration, or the class of a method. The keywords are the arguments of ``Setting``, as in
+            ``check_assumptions(graph="ring", workers=12, alpha=0.3, w_n=0.1)`` or
+            ``check_assumptions(Mine, graph=graph)``. The default is the paper's setting.
+        leaders: whether to compute the rows on the method's leaders and on the range of alpha, which take the longest.
 
     Returns:
         The checks by key, in the order of ``ASSUMPTIONS``. "connected", "mean_preserved", "consensus", "steady" and
@@ -69,6 +72,8 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
     Raises:
         ConfigError: the configuration is impossible. An assumption that does not hold is a result, not an error.
     """
+    if isinstance(setting, type):
+        setting, options = None, dict(**options, method=setting)
     if setting is not None and options:
         raise TypeError("pass either a Setting or keyword arguments, not both")
     if not isinstance(setting, Setting | None):
@@ -78,8 +83,9 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
     results = _check_base(setting)
-    led = check_leaders(setting, results) if leaders else {}
-    led = dict.fromkeys((*LEADER_ROWS, "consensus"), undefined("the leaders were left out")) | led
+    left_out = undefined("the leaders were left out")
+    results["base_alpha_range"] = check_alpha_range(setting, results["base_rate"]) if leaders else left_out
+    led = dict.fromkeys((*LEADER_ROWS, "consensus"), left_out) | (check_leaders(setting, results) if leaders else {})
     results |= {key: led[key] for key in LEADER_ROWS}
     results |= _judge_by_c(setting, results, led) if setting.is_judged_by_c else _judge_by_w(setting, results)
     if setting.has_matrices:
@@ -144,7 +150,7 @@ def _judge_by_c(setting: Setting, results: dict[str, Result], led: dict[str, Res
     mean = led["mixing_columns"]
     if mean.method == "none":
         return rows | {"mean_preserved": mean, "method_bound": mean}
-    behaviour = setting.led_reading.behaviour
+    behaviour = setting.reading.behaviour
     if mean.holds is False and (behaviour.remembers_scores or behaviour.copies) and not behaviour.moves_mean:
         mean = undefined("some values of its state would move the mean, but a short run did not")
     if behaviour.copies or setting.algorithm.centres:

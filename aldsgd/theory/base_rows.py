@@ -127,7 +127,7 @@ def _check_rate(setting: Setting, phase: MixingSequence, rows: Result) -> Result
     if not rows.holds:
         return WRONG_ROWS
     if setting.is_random:
-        return check_closed_rate(Contraction(setting.schedule), CORE.weights)
+        return check_closed_rate(setting.contraction, CORE.weights)
     if not _is_too_large(phase):
         return check_sampled_rate(phase) if phase.is_sample else _exact_rate(matrices)
     if phase.is_inconclusive or phase.drifts or phase.misses_growth:

@@ -4,13 +4,12 @@ import math
 import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cache, partial
+from functools import cache
 from typing import Any
 
-from aldsgd.baselines.discovery import method as entry_of
-from aldsgd.baselines.discovery import nested_methods
+from aldsgd.baselines import discovery
 from aldsgd.graphs import Topology
-from aldsgd.graphs.links import Pairs
+from aldsgd.graphs.links import Arcs, Pairs
 from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Exchange, Given, Gossip, Step
@@ -30,13 +29,17 @@ class _GivenGraphs(catalogue.Setting):
         return self.loaded if self.graph is None else super().topologies  # a method may name a graph of its own
 
 
-def options_of(name: str, options: Mapping[str, Any]) -> set[str]:
+def entry_of(method: str | type) -> catalogue.Method:
+    return discovery.entry_of_class(method) if isinstance(method, type) else discovery.method(method)
+
+
+def options_of(method: str | type, options: Mapping[str, Any]) -> set[str]:
     """Return the names of the options of a method, and of the methods inside it."""
-    return {option for entry, _ in nested_methods(entry_of(name), options, None) for option in entry.defaults}
+    return {name for entry, _ in discovery.nested_methods(entry_of(method), options, None) for name in entry.defaults}
 
 
 def build_method(
-    name: str,
+    method: str | type,
     options: Mapping[str, Any],
     *,
     workers: int,
@@ -46,11 +49,11 @@ def build_method(
     rotation: str = "uniform",
     core: Algorithm | None = None,
 ) -> Algorithm:
-    """Build a method by its name, or as module:Class, on graphs, on a named schedule or on a ``core``.
+    """Build a method from its name or its class, on graphs, on a named schedule or on a ``core``.
 
     Its run has so many ``steps``, in epochs as long as the paper's, and a constant learning rate.
     """
-    known = options_of(name, options)
+    name, known = getattr(method, "__name__", method), options_of(method, options)
     if unknown := sorted(set(options) - known):
         raise ConfigError(f"{unknown[0]} is not an option of {name}; it has: {', '.join(sorted(known)) or 'none'}")
     setting = _GivenGraphs(
@@ -62,15 +65,15 @@ def build_method(
         loaded=graphs,
         graph_order=rotation,
         disconnected=True,
+        core=lambda: core,
         rate=lambda: lambda t: 1.0,
     )
-    parts = nested_methods(entry_of(name), options, schedule)
-    method: Any = core
+    parts = discovery.nested_methods(entry_of(method), options, schedule)
     with of_the_user(f"{name} cannot be built"), warnings.catch_warnings():
         warnings.filterwarnings("ignore", ".* is more than 1")  # the checks say what follows from that
-        for entry, chosen in reversed(parts if core is None else parts[:1]):
-            method = entry.build(chosen, replace(setting, core=partial(lambda inner: inner, method)))
-    return method
+        entry, chosen = parts[0]
+        built: Algorithm = discovery.build_nested(parts, setting) if core is None else entry.build(chosen, setting)
+    return built
 
 
 class WithEdgeWeight(Algorithm):
@@ -95,5 +98,9 @@ class GivenMatrices(Algorithm):
 
 
 def _as_step(step: GossipStep) -> Step:
-    weights: Any = step.gossip if step.matrix is None else step.matrix
-    return Step(after=(Exchange(Pairs(step.graph.matchings), Given(weights), stochastic=False),))
+    """A worker's leaders are among those whose models it receives, so a one-way edge must stay one."""
+    weights: Any = step.matrix
+    n, receives = step.n, weights != 0
+    rounds = (tuple(((i + hop) % n, i) for i in range(n) if receives[i, (i + hop) % n]) for hop in range(1, n))
+    links = Pairs(step.graph.matchings) if (receives == receives.T).all() else Arcs(tuple(filter(None, rounds)))
+    return Step(after=(Exchange(links, Given(weights), stochastic=False),))

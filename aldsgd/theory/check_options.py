@@ -8,13 +8,15 @@ from dataclasses import dataclass
 from typing import Any
 
 from aldsgd.al_dsgd import ALDSGD
+from aldsgd.baselines.discovery import METHODS
 from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_counts
+from aldsgd.theory.built_methods import entry_of
 from aldsgd.theory.graph_input import is_schedule, load_graph
-from aldsgd.theory.mixing import EPOCHS, STEPS_PER_EPOCH, GossipStep, base_schedule
+from aldsgd.theory.mixing import EPOCHS, STEPS_PER_EPOCH
 from aldsgd.theory.sequence import LARGEST_WEIGHT, ProbeResult, check_worker_count, most_steps
 
 #: This limit on the constants of the bound keeps every product within the range of floats.
@@ -58,8 +60,9 @@ class CheckOptions:
         alpha: the weight of an edge in W = I - alpha * Laplacian. The default is the value that training uses.
         matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, a function
             of the step, or the result of a probe. Without ``graph``, the nonzero entries define the edges.
-        method: a synchronous method whose matrices are checked: a name, "module:Class" or an ``Algorithm``.
-        method_options: the options of a method that is given by name, such as {"tau": 4}.
+        method: a synchronous method whose matrices are checked: a name, "module:Class", a class or an ``Algorithm``.
+            As in ``compare``, a class is built on ``graph``, and a pair such as (Mine, {"p1": 0.1}) has its options.
+        method_options: the options of a method that is given by its name or class, such as {"tau": 4}.
         period: the number of steps after which ``matrix`` repeats. By default, it is detected.
         zero_below: weights below this size are not edges. By default, a solver's near-zeros are detected.
         exact_weights: whether to check the weights as they are, without correcting rounded ones or detecting
@@ -84,7 +87,7 @@ class CheckOptions:
     budget: float | None = None
     alpha: float | None = None
     matrix: Any = None
-    method: str | Algorithm | None = None
+    method: str | type | Algorithm | None = None
     method_options: Mapping[str, Any] | None = None
     period: int | None = None
     zero_below: float | None = None
@@ -103,6 +106,11 @@ class CheckOptions:
     steps: int = EPOCHS * STEPS_PER_EPOCH
 
     def __post_init__(self) -> None:
+        match self.method:
+            case (method, Mapping() as options):
+                vars(self).update(method=method, method_options={**options, **(self.method_options or {})})
+        if isinstance(self.method, type) and (name := entry_of(self.method).name) in METHODS:
+            vars(self).update(method=name)
         for name in self.given("w_n", "w_tau", "lambda_n", "lambda_tau", "alpha", "zero_below"):
             self._check_number(name, 0, LARGEST_WEIGHT)
         for name in self.given(*CONSTANTS):
@@ -137,7 +145,7 @@ class CheckOptions:
             raise ConfigError("a method or a schedule has its own matrices: leave out --matrix")
         if self.named_schedule is not None and (self.graphs or len(self._listed_graphs)) > 1:
             raise ConfigError("a schedule does not rotate with other graphs: give one --graph, and leave out --graphs")
-        if self.method_options and not isinstance(self.method, str):
+        if self.method_options and not isinstance(self.method, str | type):
             raise ConfigError("--method-option needs a --method by name")
         flags = {*self._leader_arguments, *self.given("budget"), *["core"] * (self.base is not None)}
         if self.method in ("aldsgd", "matcha") and (twice := sorted(flags & set(self.method_options or {}))):
@@ -245,17 +253,6 @@ class CheckOptions:
         if graphs > most_graphs:
             raise ConfigError(f"the check takes up to {most_graphs} rotating graphs of {workers} workers, not {graphs}")
 
-    def base_steps(self, graphs: Sequence[Topology]) -> list[GossipStep]:
-        """Return one period of the closed form of the unedited base algorithm on these graphs."""
-        return base_schedule(
-            graphs,
-            self.base_name,
-            rotation=self.rotation_name,
-            budget=self.matcha_budget,
-            alpha=self.alpha,
-            steps_per_epoch=STEPS_PER_EPOCH,
-        )
-
     @property
     def probed(self) -> ProbeResult | None:
         """What a probe observed, if the matrices come from one."""
@@ -267,7 +264,9 @@ class CheckOptions:
 
     @property
     def method_name(self) -> str:
-        return self.method or "" if isinstance(self.method, str | None) else type(self.method).__name__
+        if isinstance(self.method, str | None):
+            return self.method or ""
+        return (self.method if isinstance(self.method, type) else type(self.method)).__name__
 
 
 def defaults_of_aldsgd() -> dict[str, Any]:

@@ -5,11 +5,13 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.al_dsgd import ALDSGD
+from aldsgd.baselines.dpsgd import DPSGD
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.checks import checked
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.theory.check_options import LEADER_FIELDS, MODELLED_BASES, CheckOptions, defaults_of_aldsgd
+from aldsgd.theory.built_methods import WithEdgeWeight, build_method, options_of
+from aldsgd.theory.check_options import LEADER_FIELDS, MODELLED_BASES, CheckOptions
 from aldsgd.theory.graph_input import DEFAULT_WORKERS
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.sequence import check_worker_count
@@ -21,15 +23,12 @@ if TYPE_CHECKING:
 class CheckedMethod(CheckOptions):
     """The method that is checked, and its leaders. Modules that import torch are imported where they are needed."""
 
-    def _build(self, name: str, options: Mapping[str, Any]) -> Algorithm:
+    def _build(self, name: str | type, options: Mapping[str, Any]) -> Algorithm:
         """Build a method on the graphs or the schedule."""
-        from aldsgd.baselines.dpsgd import DPSGD
-        from aldsgd.theory.built_methods import build_method
-
         schedule = self.named_schedule
         if isinstance(schedule, Schedule):
             if name != "dpsgd":
-                raise ConfigError(f"build {name} on this Schedule yourself, and pass the instance as the method")
+                raise ConfigError("build the method on this Schedule yourself, and pass the instance")
             return DPSGD(schedule)
         graphs = () if schedule else self.load_graphs(self.workers)
         workers = graphs[0].n if graphs else self.workers or DEFAULT_WORKERS
@@ -41,13 +40,13 @@ class CheckedMethod(CheckOptions):
     @cached_property
     def algorithm(self) -> Algorithm:
         """The method that the verdict is about, as training would build it."""
-        from aldsgd.theory.built_methods import options_of
-
+        method, options = self.method, dict(self.method_options or {})
+        if self._is_aldsgd_on_base:
+            core = self._named_base
+            return build_method("aldsgd", options | self._leader_arguments, workers=core.n, steps=self.steps, core=core)
         if not self.has_custom_method:
-            return self._aldsgd_on(self._named_base) if self._is_aldsgd_on_base else self._named_base
-        method = self.method
-        if isinstance(method, str):
-            options = dict(self.method_options or {})
+            return self._named_base
+        if isinstance(method, str | type):
             known = options_of(method, options)
             method = self._build(method, options | {k: v for k, v in self._leader_arguments.items() if k in known})
         assert method is not None
@@ -57,17 +56,9 @@ class CheckedMethod(CheckOptions):
 
     @cached_property
     def _named_base(self) -> Algorithm:
-        from aldsgd.theory.built_methods import WithEdgeWeight
-
         options = {} if (budget := self._of_base("budget", "budget")) is None else {"budget": budget}
         base = self._build(MODELLED_BASES[self.base_name], options)
         return base if self.alpha is None else WithEdgeWeight(base, self.alpha)
-
-    def _aldsgd_on(self, core: Algorithm) -> Algorithm:
-        from aldsgd.theory.built_methods import build_method
-
-        options = {**(self.method_options or {})} if self.method == "aldsgd" else {}
-        return build_method("aldsgd", options | self._leader_arguments, workers=core.n, steps=self.steps, core=core)
 
     @property
     def _aldsgd_inside(self) -> ALDSGD | None:
@@ -76,7 +67,11 @@ class CheckedMethod(CheckOptions):
     def _read(self, method: Algorithm) -> "Reading":
         from aldsgd.theory.method_matrices import Reading
 
-        return Reading(method, self.lr, self.steps)
+        return Reading(method, self.lr, self._steps_to_read)
+
+    @property
+    def _steps_to_read(self) -> int:
+        return self.steps
 
     @cached_property
     def reading(self) -> "Reading":
@@ -90,7 +85,7 @@ class CheckedMethod(CheckOptions):
             return self._is_aldsgd_on_base and not (self.probed is not None and self.probed.fault)
         if not self.reading.has_leaders:
             return False
-        if self._leader_arguments and not (isinstance(self.method, str) and self._aldsgd_inside):
+        if self._leader_arguments and not (isinstance(self.method, str | type) and self._aldsgd_inside):
             raise ConfigError(f"{plain(self.method_name)} has its own leaders: leave out the options of AL-DSGD")
         return True
 
@@ -116,12 +111,8 @@ class CheckedMethod(CheckOptions):
 
     @cached_property
     def leader_options(self) -> dict[str, Any]:
-        """The values of ``LEADER_FIELDS`` at the first step; empty for a method with other leaders than AL-DSGD's."""
-        if not self.has_leaders:
-            chosen = defaults_of_aldsgd() | self._leader_arguments
-            values = {field: chosen[name] for field, name in LEADER_FIELDS.items()}
-            return {field: value(0) if callable(value) else value for field, value in values.items()}
-        if (method := self._aldsgd_inside) is None:
+        """The values of ``LEADER_FIELDS`` at the first step; empty for a method without AL-DSGD's leaders."""
+        if not self.has_leaders or (method := self._aldsgd_inside) is None:
             return {}
         arguments = *method.coefficients_at(0), method.order, "lr" if method.scaled else "one"
         return dict(zip(LEADER_FIELDS, arguments, strict=True))

@@ -2,7 +2,6 @@
 
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.check_options import BASES, CONSTANTS, LEADER_FIELDS
-from aldsgd.theory.mixing import distinct
 from aldsgd.theory.rounding import in_full
 from aldsgd.theory.setting import Setting
 
@@ -13,7 +12,7 @@ def describe(setting: Setting) -> list[str]:
     return [
         f"Graph:    {_describe_graphs(setting)}",
         f"Base:     {_describe_base(setting)}",
-        f"Leaders:  {_describe_leaders(setting)}",
+        *([f"Leaders:  {_describe_leaders(setting)}"] if setting.has_leaders else []),
         f"Bound:    η = {in_full(setting.lr)}, K = {setting.steps}{''.join(constants)}",
     ]
 
@@ -39,7 +38,7 @@ def as_columns(setting: Setting) -> dict[str, str | float]:
         "rotation": setting.rotation_name if len(setting.intended_graphs) > 1 else "",
         "base": setting.base_name,
         "budget": setting.matcha_budget if setting.base_name == "matcha" else "",
-        "alpha": "; ".join(dict.fromkeys(map(in_full, _alphas(setting)))),
+        "alpha": "; ".join(dict.fromkeys(map(in_full, setting.alphas))),
         "matrix": "" if setting.matrix is None else "custom",
         **dict.fromkeys(LEADER_FIELDS, ""),
         **setting.leader_options,
@@ -52,10 +51,6 @@ def as_columns(setting: Setting) -> dict[str, str | float]:
         "zero_below": "" if setting.zero_below is None else setting.zero_below,
         "exact_weights": "yes" if setting.has_exact_weights else "",
     }
-
-
-def _alphas(setting: Setting) -> list[float]:
-    return [step.alpha for step in distinct(setting.closed_base or [])]
 
 
 def _graph_names(setting: Setting) -> list[str]:
@@ -87,8 +82,8 @@ def _describe_base(setting: Setting) -> str:
     base = BASES[setting.base_name]
     if setting.has_custom_method and setting.base_reading is not None:
         base = plain(type(setting.base_reading.method).__name__ if setting.has_leaders else setting.method_name)
-    if setting.closed_base is not None:
-        alphas = ", ".join(dict.fromkeys(f"{alpha:.4g}" for alpha in _alphas(setting)))
+    if setting.alphas:
+        alphas = ", ".join(dict.fromkeys(f"{alpha:.4g}" for alpha in setting.alphas))
         budget = f" with budget {setting.matcha_budget:g}" if setting.base_name == "matcha" else ""
         return f"{base}{budget}, α = {alphas if setting.alpha is None else in_full(setting.alpha)}"
     if len(setting.phases) > 1:
@@ -96,7 +91,7 @@ def _describe_base(setting: Setting) -> str:
     if setting.sequence.is_sample:
         return f"{base} with a sample of {len(setting.matrices)} matrices W"
     matrices = "a fixed W" if len(setting.matrices) == 1 else f"a sequence of {len(setting.matrices)} matrices W"
-    return f"{base} with {matrices}; α scales all weights between workers, and is 1 here"
+    return f"{base} with {matrices}; W has no single edge weight, so α is a factor on all weights between workers"
 
 
 def _describe_leaders(setting: Setting) -> str:

@@ -36,33 +36,37 @@ def check_leaders(setting: Setting, results: dict[str, Result]) -> dict[str, Res
 
     The keys "connected", "steady" and "consensus" are about the method with leaders.
     """
-    reason = setting.obstacle or _reason_to_skip_closed_form(setting)
-    if reason and not setting.is_judged_by_c:
-        return dict.fromkeys(LEADER_ROWS, undefined(reason))
+    if not setting.is_judged_by_c:
+        return dict.fromkeys(LEADER_ROWS, undefined(setting.obstacle or "the method has no leaders"))
     if setting.matrix is not None and not setting.is_one_period:
         return dict.fromkeys((*LEADER_ROWS, "consensus"), undefined(_NO_PERIOD))
-    if reason or not setting.has_closed_form:
+    if _reason_to_skip_closed_form(setting) or not setting.has_closed_form:
         return check_led_phases(setting)
-    if not results["w_rows"].holds:
-        return _check_sums(setting)
     found = _check_sums(setting)
+    if not results["w_rows"].holds:
+        return found
     found |= _check_closed_form(setting, results["base_rate"])
     # The code's own matrices allow another bound on the worst case.
-    if _remembers(setting) and found["consensus"].holds is None:
+    if setting.reading.behaviour.remembers_scores and found["consensus"].holds is None:
         from_code = check_led_phases(setting)
         return from_code if from_code["consensus"].holds else found
     return found
 
 
-def _remembers(setting: Setting) -> bool:
-    return setting.is_judged_by_c and setting.led_reading.behaviour.remembers_scores
+def check_alpha_range(setting: Setting, base_rate: Result) -> Result:
+    """The row on the values of alpha with which the base algorithm alone reaches consensus."""
+    if reason := _reason_to_skip_closed_form(setting):
+        return undefined(reason)
+    if base_rate.method == "none":
+        return base_rate
+    return _describe_ranges("α", setting.contraction.alpha_ranges(), setting.schedule[0].alpha, base_rate)
 
 
 def _reason_to_skip_closed_form(setting: Setting) -> str | None:
+    if setting.obstacle:
+        return setting.obstacle
     if setting.worker_count > MOST_LED_WORKERS:
         return f"this check takes up to {MOST_LED_WORKERS} workers"
-    if setting.closed_base is not None:
-        return None
     if setting.sequence.is_inconclusive:
         return TOO_FEW_STEPS
     if not setting.is_one_period:
@@ -70,7 +74,8 @@ def _reason_to_skip_closed_form(setting: Setting) -> str | None:
     period, workers = setting.matrices.shape[:2]
     if len(setting.groups.sources) == workers and not setting.intended_graphs:
         return "there are no edges"
-    return TOO_LARGE if period > LONGEST_PERIOD or period * workers > MOST_WORKER_STEPS else None
+    is_long = period > LONGEST_PERIOD or period * workers > MOST_WORKER_STEPS
+    return TOO_LARGE if is_long and not (setting.has_modelled_base or setting.is_random) else None
 
 
 def _check_sums(setting: Setting) -> dict[str, Result]:
@@ -89,9 +94,9 @@ def _check_sums(setting: Setting) -> dict[str, Result]:
 
 
 def _check_closed_form(setting: Setting, base_rate: Result) -> dict[str, Result]:
-    schedule, weights, remembers = setting.schedule, setting.leading.weights, _remembers(setting)
-    with_leaders = Contraction(schedule, setting.leading.force)
-    base = Contraction(schedule) if any(setting.leading.force) else with_leaders
+    schedule, weights, force = setting.schedule, setting.leading.weights, setting.leading.force
+    remembers = setting.reading.behaviour.remembers_scores
+    with_leaders = Contraction(schedule, force) if any(force) else setting.contraction
     rate = base_rate if setting.leading == CORE else check_closed_rate(with_leaders, weights)
     worst = base_rate if setting.leading == CORE else _check_closed_worst_case(setting, rate)
     alpha, omega = schedule[0].alpha, weights[1] + weights[2]
@@ -100,7 +105,6 @@ def _check_closed_form(setting: Setting, base_rate: Result) -> dict[str, Result]
         "connected": check_connectivity(groups, setting.worker_names),
         "consensus": judge_consensus(rate, worst, remembers=remembers, is_split=len(groups.sources) > 1),
         "worst_rate": worst,
-        "base_alpha_range": _describe_ranges("α", base.alpha_ranges(), alpha, base_rate),
     }
     if remembers:
         return rows | dict.fromkeys(("random_rate", "alpha_range", "weight_range"), REMEMBERED)

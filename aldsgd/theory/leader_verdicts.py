@@ -12,7 +12,7 @@ import numpy as np
 from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
 from aldsgd.theory.verdicts import TOLERANCE, Result, format_number, undefined
 
-RANGE_ROWS = ("base_alpha_range", "alpha_range", "weight_range")
+RANGE_ROWS = ("alpha_range", "weight_range")
 LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", *RANGE_ROWS)
 REMEMBERED = undefined("its leaders depend on earlier steps, so they are not independent random draws")
 

@@ -33,7 +33,7 @@ LONGEST_PLAYED = 1024
 
 def check_led_phases(setting: Setting) -> dict[str, Result]:
     """The rows on C, from the matrices that the method's own step gives in each phase."""
-    phases = setting.led_reading.led_phases
+    phases = setting.reading.led_phases
     if isinstance(phases, str):
         return dict.fromkeys((*LEADER_ROWS, "consensus"), undefined(phases))
     found, steps = [_check_phase(setting, phase) for phase in phases], [phase.steps for phase in phases]
@@ -53,7 +53,7 @@ def check_led_phases(setting: Setting) -> dict[str, Result]:
 
 
 def _check_phase(setting: Setting, phase: "LedPhase") -> dict[str, Result]:
-    n, behaviour = setting.worker_count, setting.led_reading.behaviour
+    n, behaviour = setting.worker_count, setting.reading.behaviour
     groups = phase.groups(n)
     is_split = len(groups.sources) > 1
     # The workers' mean stays if their rows give each worker the total weight 1, and centres and copies none.

@@ -15,7 +15,7 @@ from typing import NamedTuple
 import numpy as np
 
 from aldsgd.graphs import Rotation, Topology
-from aldsgd.graphs.weights import equal_weight_alpha, matcha_weights
+from aldsgd.graphs.weights import MatchaWeights, equal_weight_alpha, matcha_weights
 from aldsgd.support.errors import ConfigError
 
 #: All n! orders of the losses are listed for up to this many workers.
@@ -224,34 +224,31 @@ def can_list_outcomes(schedule: Sequence[GossipStep]) -> bool:
 
 
 def base_schedule(
-    graphs: Sequence[Topology],
-    base: str,
-    *,
-    rotation: str = "uniform",
-    budget: float = 0.5,
-    alpha: float | None = None,
-    steps_per_epoch: int | None = None,
+    graphs: Sequence[Topology], base: str, *, rotation: str = "uniform", budget: float = 0.5
 ) -> list[GossipStep]:
-    """Build one period of a base algorithm: "dpsgd", "authors" or "matcha".
+    """Build one period of a base algorithm: "dpsgd", "authors" or "matcha", with the alpha that training uses.
 
-    ``alpha=None`` gives each graph the alpha that training uses. The authors' rotation restarts with every epoch;
-    without ``steps_per_epoch``, it is treated as exactly periodic.
+    The authors' rotation is treated as exactly periodic, although it restarts with every epoch.
     """
-    order = Rotation(len(graphs), rotation, steps_per_epoch or (6 if len(graphs) == 3 else 2))
-    variants = [_steps_on(graph, base, budget, alpha) for graph in graphs]
+    order = Rotation(len(graphs), rotation, 6 if len(graphs) == 3 else 2)
+    variants = [_steps_on(graph, base, budget) for graph in graphs]
     # With several graphs, the authors' code starts each one with its second matching.
     first, count = int(len(graphs) > 1), len(variants[0])
     return [variants[order.at(t)][(order.uses_before(t) + first) % count] for t in range(count * order.period)]
 
 
-def _steps_on(graph: Topology, base: str, budget: float, alpha: float | None) -> list[GossipStep]:
+def matcha_step(graph: Topology, solution: MatchaWeights, alpha: float | None = None) -> GossipStep:
+    """MATCHA's step on one graph, by default with the alpha of its solution."""
+    used = [(matching, p) for matching, p in zip(graph.matchings, solution.probabilities, strict=True) if p > 0]
+    subgraph = Topology(graph.n, tuple(matching for matching, _ in used))
+    return GossipStep(subgraph, solution.alpha if alpha is None else alpha, tuple(p for _, p in used))
+
+
+def _steps_on(graph: Topology, base: str, budget: float) -> list[GossipStep]:
     """The steps that the base algorithm alternates between on one graph."""
     if base == "matcha":
-        solution = matcha_weights(graph, budget)
-        used = [(matching, p) for matching, p in zip(graph.matchings, solution.probabilities, strict=True) if p > 0]
-        subgraph = Topology(graph.n, tuple(matching for matching, _ in used))
-        return [GossipStep(subgraph, solution.alpha if alpha is None else alpha, tuple(p for _, p in used))]
-    alpha = equal_weight_alpha(graph.laplacian) if alpha is None else alpha
+        return [matcha_step(graph, matcha_weights(graph, budget))]
+    alpha = equal_weight_alpha(graph.laplacian)
     if base == "dpsgd":
         return [GossipStep(graph, alpha)]
     if len(graph.matchings) < 2:

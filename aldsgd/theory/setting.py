@@ -11,27 +11,29 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from aldsgd.baselines.matcha import MATCHA
 from aldsgd.graphs import Topology
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.links import Pairs
-from aldsgd.method.algorithm import Algorithm, names_of
+from aldsgd.method.algorithm import Algorithm, names_of, nested
+from aldsgd.method.step import Exchange, Gossip
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.theory.built_methods import GivenMatrices
 from aldsgd.theory.check_options import MOST_LED_WORKERS
 from aldsgd.theory.checked_method import CheckedMethod
+from aldsgd.theory.contraction import Contraction
 from aldsgd.theory.graph_input import graph_of_weights, graphs_of_method, inspect_file, match_to_matrices
 from aldsgd.theory.intervals import BATCHES
-from aldsgd.theory.mixing import GossipStep, base_schedule
+from aldsgd.theory.mixing import GossipStep, matcha_step
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.sequence import as_phases, most_steps, order_by_name, without_warm_up
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import long_run, name_steps
 from aldsgd.theory.written_weights import clean_weights
-from aldsgd.tracking.certified import edits
 
 if TYPE_CHECKING:
     from aldsgd.theory.led_matrices import LedPhase
-    from aldsgd.theory.method_matrices import Reading
 
 
 class Setting(CheckedMethod):
@@ -39,26 +41,16 @@ class Setting(CheckedMethod):
 
     @cached_property
     def _named_base(self) -> Algorithm:
-        from aldsgd.theory.built_methods import GivenMatrices
-
         return super()._named_base if self.matrix is None else GivenMatrices(self.schedule)
 
-    @cached_property
-    def led_reading(self) -> "Reading":
-        """The method itself if it ``is_judged_by_c``, and otherwise AL-DSGD on top of its matrices."""
-        from aldsgd.theory.built_methods import GivenMatrices
-        from aldsgd.theory.method_matrices import Reading
-
-        if self.is_judged_by_c and self.matrix is None:
-            return self.reading
-        if self.is_random:
-            return self._read(self._aldsgd_on(self.algorithm))
-        return Reading(self._aldsgd_on(GivenMatrices(self.schedule)), self.lr, 2 * len(self.schedule))
+    @property
+    def _steps_to_read(self) -> int:
+        return self.steps if self.matrix is None else 2 * len(self.matrices)
 
     @property
     def led_phases(self) -> "list[LedPhase]":
         """The matrices of a method that ``is_judged_by_c``, for random losses; empty if it has none."""
-        found = self.led_reading.led_phases if self.is_judged_by_c else ""
+        found = self.reading.led_phases if self.is_judged_by_c else ""
         return [] if isinstance(found, str) else found
 
     @property
@@ -72,24 +64,18 @@ class Setting(CheckedMethod):
         return not self.obstacle or bool(self.led_phases)
 
     @cached_property
-    def closed_base(self) -> list[GossipStep] | None:
-        """One period of the closed form of the base algorithm, if it has one that equals its code."""
+    def _matcha_steps(self) -> list[GossipStep] | None:
+        """One period of MATCHA's closed form, if the base algorithm equals it. Its steps could only be sampled."""
         if self.matrix is not None or self.base_reading is None:
             return None
-        from aldsgd.baselines.matcha import MATCHA
         from aldsgd.theory.closed_form import matches_closed_form
 
-        if self.has_modelled_base:
-            steps = self.base_steps(self.intended_graphs)
-        elif isinstance(base := self.base_reading.method, MATCHA):  # whose steps could otherwise only be sampled
-            budget, rotation = vars(base)["made_with"].get("budget", self.matcha_budget), base.rotation
-            steps = base_schedule(
-                base.graphs, "matcha", rotation=rotation.order, budget=budget, steps_per_epoch=rotation.steps_per_epoch
-            )
-        else:
+        base = next((each for each in nested(self.base_reading.method) if isinstance(each, MATCHA)), None)
+        if base is None or base.rotation.period > most_steps(base.n):
             return None
-        fits = len(steps) <= most_steps(self.worker_count)
-        return steps if fits and matches_closed_form(self.base_reading, steps, CORE) else None
+        on_graphs = [matcha_step(*pair, self.alpha) for pair in zip(base.graphs, base.solutions, strict=True)]
+        steps = [on_graphs[base.rotation.at(t)] for t in range(base.rotation.period)]
+        return steps if matches_closed_form(self.base_reading, steps, CORE) else None
 
     @cached_property
     def phases(self) -> list[MixingSequence]:
@@ -103,9 +89,9 @@ class Setting(CheckedMethod):
             ]
             return found or [MixingSequence(np.eye(n)[None], names)]
         assert self.base_reading is not None
-        if self.closed_base is None:
+        if self._matcha_steps is None:
             return self.base_reading.sequences
-        matrices, timeline = np.array([step.gossip for step in self.closed_base]), self.base_reading.timeline
+        matrices, timeline = np.array([step.gossip for step in self._matcha_steps]), self.base_reading.timeline
         return [MixingSequence(matrices, notes=timeline.notes, steps=timeline.phases[0].steps)]
 
     def _clean(self, sequence: MixingSequence) -> MixingSequence:
@@ -132,12 +118,33 @@ class Setting(CheckedMethod):
     @cached_property
     def schedule(self) -> list[GossipStep]:
         """One period of the base algorithm, with the graph on which each step chooses its leaders."""
-        if self.closed_base is not None:
-            return self.closed_base
-        keys, steps = [matrix.tobytes() for matrix in self.matrices], {}
-        for key, place in {key: place for place, key in enumerate(keys)}.items():
-            steps[key] = GossipStep(self._graph_at(place), 1.0, matrix=self.matrices[place])
+        if self._matcha_steps is not None:
+            return self._matcha_steps
+        keys = [matrix.tobytes() for matrix in self.matrices]
+        places = {key: place for place, key in enumerate(keys)}
+        steps = {key: step for key, place in places.items() if (step := self._with_edge_weight(place))}
+        if len(steps) < len(places):
+            steps = {key: GossipStep(self._graph_at(at), 1.0, matrix=self.matrices[at]) for key, at in places.items()}
         return [steps[key] for key in keys]
+
+    def _with_edge_weight(self, place: int) -> GossipStep | None:
+        """Return one of ``matrices`` as I - alpha * Laplacian, if the method builds it in that way."""
+        if self.matrix is None and self.base_reading is not None:
+            match self.base_reading.step(place).exchanges:
+                case [Exchange(Pairs(matchings), Gossip(alpha))] if matchings:
+                    step = GossipStep(Topology(self.worker_count, matchings), alpha)
+                    return step if np.allclose(step.gossip, self.matrices[place], rtol=1e-12, atol=1e-12) else None
+        return None
+
+    @property
+    def alphas(self) -> list[float]:
+        """The different edge weights of the base algorithm; empty unless every W is I - alpha * Laplacian."""
+        steps = self.schedule if self.is_one_period and not self.obstacle else []
+        return list(dict.fromkeys(step.alpha for step in steps if step.matrix is None))
+
+    @cached_property
+    def contraction(self) -> Contraction:
+        return Contraction(self.schedule)
 
     def _graph_at(self, place: int) -> Topology:
         """Return the graph of one of ``matrices``. The order of its matchings breaks ties between leaders."""
@@ -152,18 +159,16 @@ class Setting(CheckedMethod):
     @property
     def is_random(self) -> bool:
         """Whether the base algorithm is MATCHA's closed form."""
-        return any(step.is_random for step in self.closed_base or ())
+        return any(step.is_random for step in self._matcha_steps or ())
 
     @cached_property
     def has_closed_form(self) -> bool:
-        """Whether ``schedule`` and ``leading`` give the matrices of ``led_reading``, as a comparison has shown."""
-        if self.matrix is not None and not self.has_leaders and not edits():
-            return True  # the hashes show that the code is the one that the tests compare, without importing torch
+        """Whether ``schedule`` and ``leading`` give the matrices of ``reading``, as a comparison has shown."""
         if self.obstacle or not self.leader_options or self.worker_count > MOST_LED_WORKERS:
             return False
         from aldsgd.theory.closed_form import matches_closed_form
 
-        return self.is_one_period and matches_closed_form(self.led_reading, self.schedule, self.leading)
+        return self.is_one_period and matches_closed_form(self.reading, self.schedule, self.leading)
 
     @cached_property
     def parts(self) -> list["Setting"]:

@@ -5,6 +5,7 @@ from html import escape
 from typing import NamedTuple
 
 from aldsgd.theory.description import method_title
+from aldsgd.theory.leader_verdicts import LEADER_ROWS
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.verdicts import Check
@@ -13,7 +14,6 @@ from aldsgd.tracking.certified import edits
 VERDICTS = {True: "yes", False: "NO", None: "unknown"}
 #: How the note on a row begins whose failure is part of the method's design.
 EXPECTED = "NO is expected"
-_LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", "alpha_range", "weight_range")
 _BASE_ROWS = (
     "w_symmetric",
     "w_rows",
@@ -61,12 +61,10 @@ def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Ro
     keys: dict[str, tuple[str, ...]]
     first = ("connected",) if checks["steady"].holds is not False else ("steady", "connected")
     if setting.has_leaders:
-        own = (*first, "consensus", *_LEADER_ROWS, "method_bound")
+        own = (*first, "consensus", *LEADER_ROWS, "method_bound")
         keys = {heading(setting): own, "Its base algorithm": base}
     else:
         keys = {heading(setting): (*first, "consensus", *base)}
-        if base and checks["mixing_rows"].method != "none":
-            keys["If AL-DSGD runs on top"] = _LEADER_ROWS
     return {
         title: [_row(setting, checks, key) for key in section if not _is_left_out(key, checks[key])]
         for title, section in keys.items()
@@ -93,7 +91,7 @@ def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
 
 def assumed(setting: Setting) -> list[str]:
     """Return a sentence for each assumption that was made about the input and the losses."""
-    return [*setting.notes, *[_LOSSES] * (setting.has_leaders and not setting.led_reading.behaviour.remembers_scores)]
+    return [*setting.notes, *[_LOSSES] * (setting.has_leaders and not setting.reading.behaviour.remembers_scores)]
 
 
 def legend(checks: Mapping[str, Check]) -> str:

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import write_named, write_output
 from aldsgd.tables.escaping import escape_formula
 from aldsgd.theory.assumptions import Check
@@ -47,12 +46,12 @@ def as_text(
 
     ``notes`` are further sentences on what was assumed.
     """
-    summary = summarise(setting, checks, with_leaders=not summary_only)
+    summary = summarise(setting, checks)
     answer = [*summary.items(), *(("Assumed", note) for note in (*assumed(setting), *notes))]
     if setting.obstacle and not setting.has_leaders:
         return as_labelled_lines(answer, width)
     if summary_only:
-        checked = f"{describe_input(setting)}. --full adds AL-DSGD's leaders and the convergence bound."
+        checked = f"{describe_input(setting)}. --full adds the assumptions and the convergence bound."
         return as_labelled_lines([*answer, ("Checked", checked)], width)
     blocks = [
         as_labelled_lines(answer, width).splitlines(),
@@ -127,9 +126,6 @@ def as_csv(
 
 def rate_map(setting: Setting, checks: Mapping[str, Check]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Return a grid of alpha (A,), a grid of the leaders' total weight (B,) and the contraction rates (B, A)."""
-    if checks["weight_range"].method == "none":
-        reason = checks["weight_range"].value.removeprefix("none: ")
-        raise ConfigError(f"there is no contraction rate to draw, because {reason}")
     weights, contraction = setting.leading.weights, Contraction(setting.schedule, setting.leading.force)
     ends = [checks[key].high for key in ("base_alpha_range", "alpha_range") if math.isfinite(checks[key].high)]
     largest_alpha = 1.25 * max(*(step.alpha for step in setting.schedule), *(ends or [1.0]))

@@ -74,8 +74,6 @@ def write_report(
         for name, rows in sections(setting, checks).items()
     }
     described = public_lines(line.split(":", 1) for line in describe(setting))
-    if not setting.has_leaders and len(table) == 1:
-        described = [(label, text) for label, text in described if label != "Leaders"]
     assumptions = public_lines(("Assumed", note) for note in (*assumed(setting), *notes))
     answer = [line for line in summarise(setting, checks).items() if line[0] != "Edited code"]  # the origin has them
     about_training, curves = _training_pictures(setting, checks, split)

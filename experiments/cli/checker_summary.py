@@ -7,7 +7,6 @@ import numpy as np
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.description import describe, method_title
-from aldsgd.theory.orders import CORE
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.timeline import name_steps
@@ -29,12 +28,12 @@ def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:
     }
 
 
-def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool = True) -> dict[str, str]:
+def summarise(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
     """Answer the main questions about the method that was named."""
     if setting.is_judged_by_c:
         answer = _summarise_led_method(setting, checks)
     else:
-        answer = _summarise_matrices(setting, checks, with_leaders=with_leaders)
+        answer = _summarise_matrices(setting, checks)
     if checks["steady"].holds is not None:
         answer["Run"] = checks["steady"].value
     if (setting.matrix is None or setting.has_leaders) and edits():
@@ -63,7 +62,7 @@ def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict
     answer = {"Method": method_title(setting), "Connected": _yes_or_no(connected, connected.value)}
     if checks["edges_used"].holds is not None:
         answer["Edges"] = checks["edges_used"].value
-    is_square = not (setting.algorithm.centres or setting.led_reading.behaviour.copies)
+    is_square = not (setting.algorithm.centres or setting.reading.behaviour.copies)
     reason = "the columns of C do not sum to 1" if is_square else "the workers are pulled toward other models"
     answer["Mean preserved"] = _yes_or_no(mean, f"{reason} ({mean.value})")
     answer["Consensus"] = _consensus_with_leaders(setting, checks)
@@ -80,7 +79,7 @@ def _consensus_with_leaders(setting: Setting, checks: Mapping[str, Check]) -> st
     rate = checks["consensus"]
     if not rate.holds:
         return _unknown(rate) if rate.holds is None else _no_consensus(rate)
-    losses = " for any leaders" if setting.led_reading.behaviour.remembers_scores else " for random losses"
+    losses = " for any leaders" if setting.reading.behaviour.remembers_scores else " for random losses"
     return f"yes, with the contraction rate {rate.value}{losses * setting.has_leaders}"
 
 
@@ -88,7 +87,7 @@ def _no_consensus(rate: Check) -> str:
     return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
 
 
-def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool) -> dict[str, str]:
+def _summarise_matrices(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
     answer = {} if setting.probed is None else {"Probe": _probe(setting.probed)}
     if setting.obstacle:
         connected = _yes_or_no(checks["connected"], checks["connected"].value)
@@ -97,7 +96,7 @@ def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_l
     for number, (part, found) in enumerate(zip(setting.parts, parts, strict=True), start=1):
         verdicts = (f"{line.lower()}: {found[line]}" for line in ("Connected", "Mean preserved", "Consensus"))
         answer[f"Part {number}"] = "; ".join([part.matrix.name, *verdicts])
-    edges, leaders, worst = (checks[key] for key in ("edges_used", "random_rate", "worst_rate"))
+    edges = checks["edges_used"]
     answer |= {
         "Connected": _connected(setting, checks),
         "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
@@ -111,12 +110,6 @@ def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_l
             answer["Mean preserved"] = f"{found['Mean preserved']} (part {number})"
     if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
         del answer["Edges"]
-    if with_leaders and leaders.method != "none" and setting.leading != CORE and len(setting.groups.sources) == 1:
-        answer["With leaders"] = (
-            f"AL-DSGD on top would have {leaders.value} with random leaders"
-            + ("" if worst.method == "none" else f" and {worst.value} in the worst case")
-            + ("" if checks["mixing_columns"].holds else ", and would move the mean")
-        )
     return answer
 
 
@@ -134,7 +127,7 @@ def _speed(checks: Mapping[str, Check]) -> dict[str, str]:
 
 def describe_input(setting: Setting) -> str:
     """Say in a few words what was checked."""
-    if setting.closed_base is not None:
+    if setting.alphas:
         graph, base = (line.split(maxsplit=1)[1] for line in describe(setting)[:2])
         return f"{base}, on {graph}"
     if len(setting.phases) > 1:

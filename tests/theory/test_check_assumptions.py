@@ -33,7 +33,7 @@ from experiments.running.configuration import RunConfig
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
 DEFAULTS = {"w_n": 0.3, "w_tau": 0.1, "lambda_n": 0.2, "lambda_tau": 0.2, "order": "released", "lr": 0.4}
 CONSTANTS = {"smoothness": 1.0, "sigma": 1.0, "zeta": 1.0, "gap": 1.0, "steps": 4096}
-checked = cache(partial(check_assumptions, **CONSTANTS))
+checked = cache(partial(check_assumptions, method="aldsgd", **CONSTANTS))
 
 
 # The reference below follows the update equations and takes only the edge lists and MATCHA's solution from the library.
@@ -281,11 +281,11 @@ def test_a_range_is_rounded_inward_without_becoming_empty_or_losing_the_current_
 
 
 def test_ranges_say_which_ends_they_include():
-    checks = check_assumptions(graph=ring(4))
+    checks = check_assumptions(graph=ring(4), method="aldsgd")
     assert checks["base_alpha_range"].value == "0 < α ≤ 0.4999"
     assert checks["alpha_range"].value.startswith("0 ≤ α ≤ ")  # the leaders alone bring the workers together
     assert checks["weight_range"].value == "0 ≤ ω ≤ 1, the whole range tested"
-    too_large = check_assumptions(graph=ring(4), alpha=0.6)["weight_range"]
+    too_large = check_assumptions(graph=ring(4), alpha=0.6, method="aldsgd")["weight_range"]
     assert re.fullmatch(r"0\.\d+ ≤ ω ≤ 1, the largest value tested", too_large.value)
 
 
@@ -295,8 +295,10 @@ def test_the_answer_comes_first_and_only_failing_rows_are_explained():
     text = as_text(setting, checks, width=400)
     labels = [line.partition(":")[0] for line in text.splitlines()[:5]]
     assert labels == ["Connected", "Edges", "Mean preserved", "Consensus", "Spectral gap"]
-    assert [key for key, check in checks.items() if check.consequence in text] == ["mixing_columns"]
-    assert "NO is expected with leaders" in text
+    assert [key for key, check in checks.items() if check.consequence in text] == []
+    assert "AL-DSGD" not in text and "w_N" not in text and checks["random_rate"].method == "none"
+    setting = Setting(graph=ring(4), lr=0.01, method="aldsgd")
+    assert "NO is expected with leaders. Mixing moves" in as_text(setting, check_assumptions(setting), width=400)
 
 
 @pytest.mark.parametrize(
@@ -343,7 +345,7 @@ def test_the_default_schedule_is_the_one_that_training_runs():
 
 
 def test_the_authors_schedule_on_graph_a_disconnects_workers_0_and_4():
-    connected = checked(graph="paper:100:A", base="authors")["connected"]
+    connected = check_assumptions(graph="paper:100:A", base="authors")["connected"]
     assert connected.value == "workers 0 and 4 are disconnected from the other 6" and connected.holds is False
 
 
@@ -354,7 +356,7 @@ def test_worst_case_bounds_are_close_to_those_of_the_semidefinite_solver(level, 
 
 
 @pytest.mark.parametrize(
-    "options", [{"graph": "paper:53.8"}, {"graph": "paper:100", "base": "matcha", "order": "printed"}, {}]
+    "options", [{"graph": "paper:53.8", "w_n": 0.3}, {"graph": "paper:100", "base": "matcha", "order": "printed"}, {}]
 )
 def test_the_estimate_is_close_to_the_exact_value(monkeypatch, options):
     setting = Setting(**options, steps=4096)
@@ -367,7 +369,7 @@ def test_the_estimate_is_close_to_the_exact_value(monkeypatch, options):
 
 @pytest.mark.long
 def test_a_large_graph_is_estimated_and_says_so():
-    setting = Setting(graph="ring", workers=20)
+    setting = Setting(graph="ring", workers=20, method="aldsgd")
     checks = check_assumptions(setting)
     assert checks["random_rate"].method == "estimate" and checks["random_rate"].value.endswith("(estimate)")
     assert checks["base_alpha_range"].method == "search" and checks["base_alpha_range"].high == pytest.approx(0.5, 1e-4)
@@ -377,12 +379,12 @@ def test_a_large_graph_is_estimated_and_says_so():
 
 def test_a_custom_matrix_is_checked_and_not_rejected():
     graph = paper_graph("53.8")
-    metropolis = check_assumptions(matrix=torch.tensor(metropolis_matrix(graph)))
+    metropolis = check_assumptions(matrix=torch.tensor(metropolis_matrix(graph)), w_n=0.3)
     assert metropolis["w_nonnegative"].holds and metropolis["worst_rate"].holds
     directed = check_assumptions(matrix=[[0.5, 0.5, 0], [0, 0.5, 0.5], [0.25, 0, 0.75]])
     assert directed["w_rows"].holds and directed["base_rate"].holds
     assert [directed[key].holds for key in ("w_symmetric", "w_columns", "bound")] == [False] * 3
-    leaking = check_assumptions(matrix=[[0.5, 0.4], [0.4, 0.5]])
+    leaking = check_assumptions(matrix=[[0.5, 0.4], [0.4, 0.5]], w_n=0.3)
     assert leaking["w_rows"].low == pytest.approx(0.1) and leaking["random_rate"].holds is None
 
 
@@ -399,7 +401,7 @@ def test_a_custom_matrix_is_checked_and_not_rejected():
 )
 @pytest.mark.filterwarnings("error")
 def test_extreme_settings_give_a_verdict(options):
-    checks = check_assumptions(**options)
+    checks = check_assumptions(method="aldsgd", **options)
     assert list(checks) == list(ASSUMPTIONS) and math.isfinite(checks["random_rate"].low)
     assert checks["random_rate"].holds == (checks["random_rate"].low < 1 - 1e-9)
 
@@ -420,11 +422,11 @@ def test_csv_has_the_values_of_the_function_and_both_spellings_work(capsys):
 
 
 def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
-    setting = Setting(graph="ring", workers=4)
+    setting = Setting(method="aldsgd", graph="ring", workers=4)
     checks = check_assumptions(setting)
     alphas, omegas, rates = rate_map(setting, checks)
     assert omegas[0] == 0 and rates[0] == pytest.approx(np.maximum((1 - 2 * alphas) ** 2, (1 - 4 * alphas) ** 2))
-    main(arguments=["--graph", "ring", "--workers", "4", "--figure", str(tmp_path / "map.svg")])
+    main(arguments=[*"--method aldsgd --graph ring --workers 4 --figure".split(), str(tmp_path / "map.svg")])
     picture = (tmp_path / "map.svg").read_text(encoding="utf-8")
     assert f"chosen setting: {checks['random_rate'].value}" in picture
     assert "w_N = 0.3, w_τ = 0.1, λ_N = 0.2, λ_τ = 0.2" in picture
@@ -500,4 +502,4 @@ def test_a_matrix_is_checked_without_loading_torch(tmp_path):
     code = "import sys; from experiments.check_assumptions import main; main(); sys.exit('torch' in sys.modules)"
     words = [sys.executable, "-c", code, "--matrix", tmp_path / "w.txt"]
     done = subprocess.run(words, cwd=Path(__file__).parents[2], capture_output=True, check=True)
-    assert b"r < 1 with random leaders" in done.stdout
+    assert b"r < 1 without leaders" in done.stdout

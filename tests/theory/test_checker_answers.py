@@ -68,7 +68,7 @@ def test_rounded_weights_can_be_judged_as_they_are():
 def test_an_edge_outside_the_graph_is_a_finding():
     setting = Setting(matrix=one_peer(4, 1), graph="line")
     checks = check_assumptions(setting)
-    assert setting.outside_edges == [(0, 3)] and checks["edges_used"].holds is False and checks["random_rate"].holds
+    assert setting.outside_edges == [(0, 3)] and checks["edges_used"].holds is False and checks["consensus"].holds
 
 
 @pytest.mark.parametrize("labels, names", [("Gate Roof Shed", ("roof", "shed", "gate")), ("3 1 2", ())])
@@ -149,7 +149,7 @@ def test_a_terminal_gets_the_summary_unless_more_is_asked_for(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     main(arguments=["--matrix", "good.npy", *options.split()])
     output = capsys.readouterr().out
-    assert output.startswith("Connected:") and ("Bound:" in output) == ("With leaders:" in output) == is_full
+    assert output.startswith("Connected:") and ("Bound:" in output) == is_full
     assert is_full or len(output.splitlines()) < 10
 
 

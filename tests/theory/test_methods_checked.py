@@ -11,12 +11,12 @@ from scipy.optimize import brentq
 
 from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError
 from aldsgd.al_dsgd import Averaging
-from aldsgd.graphs import ring
+from aldsgd.graphs import paper_graph, ring
 from aldsgd.method.step import Gossip
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.contraction import Contraction
-from aldsgd.theory.description import as_columns
+from aldsgd.theory.description import as_columns, describe
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.sequence import ProbeResult
@@ -115,13 +115,14 @@ def test_the_verdict_agrees_with_a_simulation_of_the_training_step(name, monkeyp
         {},
         {"graphs": 3, "order": "printed"},
         {"base": "matcha", "graphs": 3, "order": "printed", "force_scale": "lr"},
-        {"graph": "paper:53.8", "base": "authors", "alpha": 0.2},
-        {"matrix": [[0.5, 0.5, 0], [0, 0.5, 0.5], [0.25, 0, 0.75]], "w_n": 0.2},
+        {"graph": "paper:53.8", "base": "authors", "alpha": 0.2, "method": "aldsgd"},
+        {"graphs": 3, "rotation": "released"},
+        {"matrix": [[0.5, 0.5, 0], [0.25, 0.25, 0.5], [0, 0.25, 0.75]], "w_n": 0.2},
     ],
 )
 def test_the_closed_form_equals_the_unedited_code(options):
     setting = Setting(**options, steps=4096)
-    assert setting.has_closed_form and (setting.closed_base is None) == ("matrix" in options)
+    assert setting.has_closed_form and (not setting.alphas) == ("matrix" in options)
 
 
 @pytest.mark.parametrize("order", ["released", "printed"])
@@ -230,8 +231,31 @@ def test_an_edit_of_matchas_draws_is_seen(clock, is_sample, monkeypatch):
     step = MATCHA.step
     monkeypatch.setattr(MATCHA, "step", lambda self, t: step(self, clock(t)))
     setting = Setting(**RING, method="matcha")
-    assert setting.closed_base is None and setting.sequence.is_sample == is_sample
+    assert not setting.is_random and setting.sequence.is_sample == is_sample
     assert not setting.sequence.is_independent
+
+
+@pytest.mark.parametrize("method", ["dpsgd", Overshooting, DPSGD(paper_graph("100"))])
+def test_one_schedule_has_one_alpha_whichever_method_runs_on_it(method):
+    assert describe(Setting(method=method, steps=100))[1].endswith("α = 0.2857")
+
+
+def test_leaders_on_a_given_matrix_follow_only_the_models_that_they_receive():
+    schedule = {"graph": "one_peer", "workers": 5, "steps": 100}
+    named = check_assumptions(**schedule, w_n=0.3)
+    given = check_assumptions(matrix=Setting(**schedule).matrices, w_n=0.3)
+    for key in ("consensus", "mean_preserved"):
+        assert given[key].low == pytest.approx(named[key].low)
+
+
+def test_a_class_is_built_on_its_graph_as_in_compare():
+    expected = check_assumptions(method=Overshooting(DPSGD(ring(4)), p1=0.1), steps=100)["consensus"]
+    assert check_assumptions(Overshooting, graph=ring(4), lambda_n=0.1, steps=100)["consensus"] == expected
+    assert check_assumptions(method=(Overshooting, {"p1": 0.1}), graph=ring(4), steps=100)["consensus"] == expected
+    assert Setting(method=(ALDSGD, {"core": "matcha"}), graph=ring(4), alpha=0.3, steps=100).alphas == [0.3]
+    assert check_assumptions(DPSGD, graph=ring(4), steps=100)["consensus"].low == pytest.approx(1 / 9)
+    with pytest.raises(ConfigError, match="tua is not an option of Overshooting"):
+        check_assumptions(method=(Overshooting, {"tua": 1}), graph=ring(4))
 
 
 def test_the_defaults_are_those_of_the_method():

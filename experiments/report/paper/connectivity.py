@@ -19,11 +19,13 @@ BASE_ALGORITHMS = ("dpsgd_released", "dpsgd", "matcha")
 
 @cache
 def _check(graph: str, graphs: int, workers: int, base: str, budget: float | None) -> "Setting":
+    from aldsgd.theory.mixing import base_schedule
     from aldsgd.theory.setting import Setting  # which loads much of SciPy
 
     # The recorded runs have the unedited code, so its closed form saves importing torch and reading a whole run.
     options = Setting(graph=graph, graphs=graphs, workers=workers, base=base, budget=budget)
-    matrices = [step.gossip for step in options.base_steps(options.intended_graphs)]
+    steps = base_schedule(options.intended_graphs, options.base_name, budget=options.matcha_budget)
+    matrices = [step.gossip for step in steps]
     return Setting(matrix=matrices, graph=options.intended_graphs, period=len(matrices), exact_weights=True)
 
 
