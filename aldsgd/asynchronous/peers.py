@@ -23,7 +23,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import uniform
 from aldsgd.training.gradients import Passes
 from aldsgd.training.settings import Settings
-from aldsgd.training.stepper import OnStep, Steps
+from aldsgd.training.stepper import BetweenSteps, OnStep, Steps
 
 QUESTION, ANSWER = 1, 2
 #: What the last number of a message says: nothing else is in it, a row is, or there are no more questions.
@@ -110,7 +110,7 @@ class PeerStepper(Steps):
     Raises ConfigError where there is not one process for each worker, on a CPU.
     """
 
-    apart = True
+    has_stale_gradients = True
     network: ProcessNetwork
 
     def __init__(self, algorithm: Any, settings: Settings, network: ProcessNetwork, passes: Passes):
@@ -138,7 +138,7 @@ class PeerStepper(Steps):
             if self.rank == self.server:
                 self.server_rule = self.rule(x[1:], [0])
 
-    def train(self, epoch: int, on_step: OnStep) -> Tensor:
+    def train(self, epoch: int, position: int, on_step: OnStep, between_steps: BetweenSteps) -> Tensor:
         x, passes = self.state.x[0], self.passes
         listener = Listener(self.network.world, x, self._answer)
         exchange = self._average if self.algorithm.meets == "pairs" else self._ask_server

@@ -25,9 +25,10 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import Passes, batch_of
-from aldsgd.training.repeatable import warn_of_draws
+from aldsgd.training.resuming.migrations import recount
 from aldsgd.training.settings import Settings
-from aldsgd.training.stepper import OnStep, Stepper, Steps
+from aldsgd.training.stepper import BetweenSteps, OnStep, Stepper, Steps
+from aldsgd.training.users_code import warn_of_draws
 from aldsgd.workers.optimizer import LocalRule
 
 
@@ -75,8 +76,8 @@ class TimedStepper(Stepper):
         self.clock = SynchronousClock(algorithm.n, algorithm.centres, self.times, self.meter, settings.link)
         self.taken = 0
 
-    def train(self, epoch: int, on_step: OnStep) -> Tensor:
-        first, n = self.taken - self.resume_at, self.algorithm.n
+    def train(self, epoch: int, position: int, on_step: OnStep, between_steps: BetweenSteps) -> Tensor:
+        first, n = self.taken - position, self.algorithm.n
         self.begin(*divmod(self.taken, self.steps))
         while True:
             step = self.algorithm.step(self.taken)
@@ -88,8 +89,8 @@ class TimedStepper(Stepper):
             if self.taken > first and self.taken % self.steps == 0:
                 self.passes.load(self.taken // self.steps)
             self.local.reach(self.rate_steps())
-            if self.between_steps is not None and self.taken > first + self.resume_at:
-                self.between_steps(self.taken - first)
+            if self.taken > first + position:
+                between_steps(self.taken - first)
             self.run(step, self.taken, on_step)
             self.clock.now = moment
             self.taken += 1
@@ -115,6 +116,7 @@ class TimedStepper(Stepper):
         return {"virtual": {"steps": self.taken, "clock": vars(self.clock.now)}}
 
     def restore(self, progress: Mapping) -> None:
+        recount(progress, self.algorithm, self.clock)
         self.taken, self.clock.now = progress["virtual"]["steps"], Moment(**progress["virtual"]["clock"])
 
     def restore_rules(self, progress: Mapping, saved: Sequence[dict[str, Tensor]]) -> None:
@@ -127,7 +129,7 @@ class AsynchronousStepper(Steps):
     Before a test all that are under way are computed, so that the statistics of BatchNorm are ahead by those.
     """
 
-    apart = True
+    has_stale_gradients = True
     algorithm: Asynchronous
 
     def __init__(self, algorithm: Asynchronous, settings: Settings, network: LocalNetwork, passes: Passes):
@@ -183,18 +185,18 @@ class AsynchronousStepper(Steps):
                 place[i] = part[0]
         self.planned[i] = epoch
 
-    def train(self, epoch: int, on_step: OnStep) -> Tensor:
+    def train(self, epoch: int, position: int, on_step: OnStep, between_steps: BetweenSteps) -> Tensor:
         n, events = self.algorithm.n, self.events
         if not events.order:
             events.start()
-        if not self.resume_at:
+        if not position:
             self.total, self.seen = [0.0] * n, [0] * n
         self.mid_epoch = True
-        for t in range(epoch * self.steps + self.resume_at, (epoch + 1) * self.steps):
+        for t in range(epoch * self.steps + position, (epoch + 1) * self.steps):
             events.run(t + 1)
             on_step(t, None)
-            if self.between_steps is not None and (t + 1) % self.steps:
-                self.between_steps((t + 1) % self.steps)
+            if (t + 1) % self.steps:
+                between_steps((t + 1) % self.steps)
         self.mid_epoch = False
         if not events.heap and any(events.here) and not ours(type(self.algorithm)):
             raise ConfigError(
@@ -234,14 +236,15 @@ class AsynchronousStepper(Steps):
         rule = self.rules[i]
         return rule.saved(0) if rule else {}
 
-    def layouts(self, progress: Mapping) -> dict[int, dict]:
-        layouts = super().layouts(progress)
-        layouts[self.files - 1]["rows"][0][0] = len(progress["virtual"]["versions"]["holders"])
-        for i in range(self.algorithm.n):
-            layouts[i].pop("taken_at", None)
+    def tensors_at(self, progress: Mapping) -> list[dict[str, Tensor]]:
+        files, versions = super().tensors_at(progress), len(progress["virtual"]["versions"]["holders"])
+        rows = files[-1]["rows"]
+        files[-1]["rows"] = rows.new_empty(versions, *rows.shape[1:], device="meta")
+        for tensors in files[: self.algorithm.n]:
+            tensors.pop("taken_at", None)
             if "pending" in progress["virtual"]:
-                layouts[i]["taken_at"] = layouts[i]["gradient"]
-        return layouts
+                tensors["taken_at"] = tensors["gradient"]
+        return files
 
     def progress(self) -> dict:
         unfinished = {"pending": self.events.pending, "total": self.total, "seen": self.seen}

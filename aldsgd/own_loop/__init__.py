@@ -36,8 +36,8 @@ from aldsgd.own_loop.one_worker import GO_ON, Alone, OneWorkerNetwork, meet
 from aldsgd.own_loop.wrapped_optimizer import Move, OptimizerProxy, check_unwrapped, check_wrapped, fitting, pretended
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.source_digests import source_digests
-from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.training.resuming.identity import method_of
+from aldsgd.training.users_code import attributes, warn_of_changed
 from aldsgd.workers.evaluation import Evaluation, said
 from aldsgd.workers.flat_models import unwrapped
 from aldsgd.workers.torch_optimizer import begin_second, followed, loading

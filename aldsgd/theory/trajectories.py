@@ -17,7 +17,6 @@ from torch.func import functional_call
 
 from aldsgd.al_dsgd import paper_leaders
 from aldsgd.data.shards import normalise
-from aldsgd.training.engine_choice import choose_engine
 from aldsgd.training.trainer import Trainer
 
 
@@ -131,7 +130,7 @@ class LeaderProbe:
         data, dtype = trainer.data, trainer.workers.dtype
         self.train = Objective(module, normalise(data.train_inputs, data.mean, data.std, dtype), data.train_targets)
         self.test = normalise(data.test_inputs, data.mean, data.std, dtype)
-        choose_engine(trainer)  # its self-check computes gradients that belong to no step
+        trainer.choose_engine()  # its self-check computes gradients that belong to no step
         compute = trainer.workers.compute_gradients
 
         def probed(inputs, targets, step, which=None):

@@ -48,6 +48,7 @@ _NOT_DECIDING = (
     "aldsgd/training/resuming/identity.py",
     "aldsgd/training/resuming/migrations.py",
     "aldsgd/training/recording.py",
+    "aldsgd/training/rehearsal.py",
     "aldsgd/training/result.py",
     "aldsgd/training/signals.py",
     "aldsgd/training/unused_settings.py",

@@ -11,18 +11,21 @@ from collections import Counter
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from functools import partial
-from types import FunctionType, MethodType
+from types import FunctionType, MethodType, SimpleNamespace
 from typing import Any
-from weakref import proxy
 
 import torch
 from torch import Tensor
 
 from aldsgd.engines.loop import WARM_UP, beside
-from aldsgd.method.algorithm import nested
+from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.step import Step
+from aldsgd.network.one_process import LocalNetwork
+from aldsgd.training.gradients import Passes
 from aldsgd.training.own_code import runs_only_builtin_code
+from aldsgd.training.self_check import check_update
 from aldsgd.workers.flat_models import remembered
+from aldsgd.workers.optimizer import LocalRule
 
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2
@@ -31,7 +34,10 @@ MOST_UPDATES = 256
 
 
 class StepGraphs:
-    """The CUDA graphs of a ``Stepper``.
+    """The CUDA graphs of a run's steps.
+
+    Args:
+        update: Applies the update of a step without a graph.
 
     Attributes:
         gradients: Computes the losses and gradients of the next mini-batches.
@@ -39,14 +45,22 @@ class StepGraphs:
         updates: The graph of each kind of update, and the neighbourhoods whose memory it reads.
     """
 
-    def __init__(self, stepper: Any):
-        # The reference is weak, so that a finished run frees its memory at once.
-        self.stepper = weak = proxy(stepper)
+    records_updates = True
+
+    def __init__(
+        self,
+        algorithm: Algorithm,
+        network: LocalNetwork,
+        state: SimpleNamespace,
+        passes: Passes,
+        local: LocalRule,
+        update: Callable[[Step], None],
+    ):
+        self.algorithm, self.network, self.state = algorithm, network, state
+        self.workers, self.local, self.plain_update = passes.workers, local, update
         # With one stream and one pool, each graph may reuse the memory of the others.
-        self.stream, self.pool = torch.cuda.Stream(stepper.workers.device), torch.cuda.graph_pool_handle()
-        self.gradients = Replay(lambda t: weak.passes.gradients(t, weak.local.decay), self.stream, self.pool)
-        # A graph can hold neither messages between processes nor faults that the host draws.
-        self.records_updates = stepper.network.size == 1 and stepper.distrust is None
+        self.stream, self.pool = torch.cuda.Stream(self.workers.device), torch.cuda.graph_pool_handle()
+        self.gradients = Replay(lambda t: passes.gradients(t, local.decay), self.stream, self.pool)
         self.updates: dict[Hashable, tuple[Replay, list]] = {}
         self.calls: Counter[Replay] = Counter()
 
@@ -54,7 +68,7 @@ class StepGraphs:
         """Apply an update, through its graph if it has one. The first call warms up, and the next ones are checked."""
         replay = self._find_update(step)
         if replay is None:
-            self.stepper.update(step)
+            self.plain_update(step)
             return
         self.calls[replay] += 1
         if 1 < self.calls[replay] <= 1 + CHECKED_REPLAYS:
@@ -64,43 +78,40 @@ class StepGraphs:
 
     def _find_update(self, step: Step) -> "Replay | None":
         """Return the graph of this step at the present learning rate, or None if it is not recorded."""
-        stepper = self.stepper
         needs_host = not step.fixed or step.judge == "receiver"
-        if not self.records_updates or needs_host or stepper.local.options is None:
+        if not self.records_updates or needs_host or self.local.options is None:
             return None
-        key = step, stepper.local.options, _attributes_of(stepper.algorithm)
+        key = step, self.local.options, _attributes_of(self.algorithm)
         if key not in self.updates and len(self.updates) < MOST_UPDATES:
-            if not runs_only_builtin_code(stepper.algorithm, step):
+            if not runs_only_builtin_code(self.algorithm, step):
                 self.records_updates = False
                 return None
-            held = [stepper.network.neighbourhood(e.links) for e in step.exchanges if e.rule is not None]
-            self.updates[key] = Replay(lambda _t: stepper.update(step), self.stream, self.pool, warm_up=1), held
+            held = [self.network.neighbourhood(e.links) for e in step.exchanges if e.rule is not None]
+            update = self.plain_update  # the graph must not hold on to self, or its memory would be freed late
+            self.updates[key] = Replay(lambda _t: update(step), self.stream, self.pool, warm_up=1), held
         return self.updates[key][0] if key in self.updates else None
 
     def _check_update(self, replay: "Replay", step: Step, t: int) -> None:
         """Apply the plain update, and record no further updates unless the graph gives the same."""
-        from aldsgd.training.self_check import check_update
-
-        stepper = self.stepper
-        tensors = [getattr(stepper.state, name) for name in stepper.state.placed]
-        tensors += [stepper.workers.gradients, stepper.network.unsound]
-        for own in stepper.local.own:
+        tensors = [getattr(self.state, name) for name in self.state.placed]
+        tensors += [self.workers.gradients, self.network.unsound]
+        for own in self.local.own:
             tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
         if step.gradients > 1:  # the update runs further passes, which move BatchNorm's statistics
-            tensors += [buffer for module in stepper.workers.modules for buffer in remembered(module)]
+            tensors += [buffer for module in self.workers.modules for buffer in remembered(module)]
         problem = check_update(
             partial(replay, t),
-            partial(stepper.update, step),
+            partial(self.plain_update, step),
             tensors,
-            owners=(stepper.state, stepper.algorithm),
-            precision=stepper.workers.arithmetic.precision,
+            owners=(self.state, self.algorithm),
+            precision=self.workers.arithmetic.precision,
         )
         if problem is not None:
             self.records_updates = False
             warnings.warn(f"at step {t} {problem}; this run continues without graphs of its updates", stacklevel=2)
 
 
-def _attributes_of(algorithm: Any) -> tuple[Any, ...]:
+def _attributes_of(algorithm: Algorithm) -> tuple[Any, ...]:
     """Return the numbers and functions that a method holds. A program may change them while the method trains."""
     values = (value for method in nested(algorithm) for value in vars(method).values())
     return tuple(value for value in values if isinstance(value, int | float | str | FunctionType | MethodType))

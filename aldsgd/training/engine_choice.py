@@ -1,9 +1,9 @@
 """Give a run the fastest engine that passes its self-check, the same in every process."""
 
 import warnings
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
 import torch
 from torch import Tensor, nn
@@ -13,57 +13,42 @@ from aldsgd.engines.choice import Choice, Situation, choose
 from aldsgd.engines.loop import most_threads
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, amount
-from aldsgd.training.self_check import check_passes
 from aldsgd.workers.engines import find_refusal, situation_of
 from aldsgd.workers.flat_models import lent
-from aldsgd.workers.precision import keep_freed_memory
 from aldsgd.workers.virtual_workers import Workers, forked
 
 
-def choose_engine(trainer: Any) -> None:
-    """Choose and check the engine of a ``Trainer``, unless that has been done. Every process must call this."""
-    workers, stepper, settings = trainer.workers, trainer.stepper, trainer.settings
-    if stepper.checked:
-        return
-    steps, inputs, seconds = settings.epochs * trainer.steps, trainer.first_inputs, 0.0
-    if workers.device.type == "cpu":
-        seconds = estimate_seconds(workers, inputs, steps * trainer.algorithm.n)
-        if seconds > choice.SHORT_SECONDS:
-            keep_freed_memory()
-    if settings.engine != "auto" and not trainer.may_fall_back:
-        stepper.check_engine()
-        return
-    situation = replace(
-        situation_of(workers, inputs, seconds=seconds),
-        replayed_steps=steps if stepper.captured else 0,
-        # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
-        threads=trainer.threads if trainer.network.size == 1 else 1,
-    )
-    if trainer.may_fall_back:
-        first = Choice(workers.engine, workers.engine_reason)
-    elif trainer.checkpoint_engine is not None and workers.device.type == "cpu":  # which keeps the run's rounding
-        first = Choice(trainer.checkpoint_engine, "the engine of its checkpoint")
-    else:
-        first = choose(situation)
-    settle_engine(stepper, situation, first)
+def situation_of_run(workers: Workers, inputs: Tensor, steps: int, *, threads: int, is_captured: bool) -> Situation:
+    """Return what decides the engine of a run of so many steps on batches like ``inputs``."""
+    seconds = estimate_seconds(workers, inputs, steps * workers.n) if workers.device.type == "cpu" else 0.0
+    situation = situation_of(workers, inputs, seconds=seconds)
+    return replace(situation, replayed_steps=steps if is_captured else 0, threads=threads)
 
 
-def settle_engine(stepper: Any, situation: Situation, first: Choice | None = None) -> None:
+def settle_engine(
+    workers: Workers,
+    network: LocalNetwork,
+    situation: Situation,
+    first: Choice | None,
+    *,
+    check: Callable[[], str | None],
+    on_switch: Callable[[], None],
+) -> None:
     """Check an engine, and move on to the next best until one passes in all processes. Each failure is a warning.
 
     Args:
-        stepper: What takes the steps of this process.
         situation: Decides on the next best engine.
         first: The engine to begin with, as rank 0 names it. None for the one that the user has named.
+        check: Returns how the workers' present engine differs from the plain loop, or None.
+        on_switch: Called when the workers have got another engine.
     """
-    workers, network, failed = stepper.workers, stepper.network, list[str]()
-    stepper.checked, chosen = True, first
+    chosen, failed = first, list[str]()
     while True:
         name, problem = workers.engine, None
         if chosen is not None:
             name = ENGINE_CHOICES[network.agree(ENGINE_CHOICES.index(chosen.name))]
-            problem = _switch_engine(stepper, name, chosen.reason)
-        if problem is None and name != "loop" and (difference := _check_engine(stepper)):
+            problem = _switch_engine(workers, Choice(name, chosen.reason), on_switch)
+        if problem is None and name != "loop" and (difference := check()):
             problem = f"the {name} engine failed its self-check: {difference}"
         has_failed = network.gather(torch.full((len(workers.hosted),), float(problem is not None)))
         if not has_failed.any():
@@ -74,28 +59,22 @@ def settle_engine(stepper: Any, situation: Situation, first: Choice | None = Non
         warnings.warn(f"{problem}; this run continues with the {chosen.name} engine", stacklevel=2)
 
 
-def _switch_engine(stepper: Any, name: str, reason: str) -> str | None:
+def _switch_engine(workers: Workers, chosen: Choice, on_switch: Callable[[], None]) -> str | None:
     """Let the workers use an engine, or return why they cannot."""
-    workers = stepper.workers
     try:
-        if name == "fused":
+        if chosen.name == "fused":
             from aldsgd.engines.fused.trial import run_trial
 
             run_trial()
-        if name != workers.engine:
-            if refusal := find_refusal(workers, name):
+        if chosen.name != workers.engine:
+            if refusal := find_refusal(workers, chosen.name):
                 return refusal
-            workers.use_engine(name, reason)
-            stepper.renew_graphs()
+            workers.use_engine(*chosen)
+            on_switch()
     except ConfigError as error:
         return str(error).rsplit("; ", 1)[0]  # without the advice
-    workers.engine_reason = reason
+    workers.engine_reason = chosen.reason
     return None
-
-
-def _check_engine(stepper: Any) -> str | None:
-    graph = stepper.graphs.gradients if stepper.captured else None
-    return check_passes(stepper.passes, graph, decay=stepper.local.decay)
 
 
 def count_operations(model: nn.Module, inputs: Tensor) -> float:

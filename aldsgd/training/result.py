@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.figure import Figure
 
+    import aldsgd
     from aldsgd.records.runs import Run
 
 #: What is printed of a run.
@@ -50,12 +51,12 @@ class Result:
     build: Callable[[], nn.Module]
     average: dict[str, Tensor] | None
     about: dict
-    trainer: Any = None
+    trainer: "aldsgd.Trainer | None" = None
     state: FinalState | None = None
 
     def __post_init__(self) -> None:
         if self.trainer is not None and self.state is None:
-            self.state = FinalState.of(self.trainer, self.rows)
+            self.state = self.trainer.final_state(self.rows)
 
     def __getstate__(self) -> dict[str, Any]:
         return vars(self) | {"trainer": None, "state": None}

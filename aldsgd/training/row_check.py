@@ -13,6 +13,7 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.iteration import State, started
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
+from aldsgd.training.own_code import runs_only_builtin_code
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 from aldsgd.workers.virtual_workers import drawing
@@ -27,7 +28,7 @@ def check_rows_are_independent(algorithm: Algorithm) -> None:
 
     A process holds only the rows of its own workers, so ``gradients.norm()`` would depend on the number of processes.
     """
-    for start in STARTS:
+    for start in () if runs_only_builtin_code(algorithm) else STARTS:
         _check_last_row(partial(_last_row, algorithm, start), type(algorithm).__name__)
 
 

@@ -9,7 +9,6 @@ from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches, EpochPlan, set_apart, shards_of, steps_per_epoch
 from aldsgd.data.tasks import Loss, personalised, task_of
 from aldsgd.method.algorithm import Algorithm, names_of
-from aldsgd.network.faults import taught
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.workers.flat_models import unwrapped
@@ -41,7 +40,11 @@ class Samples:
             data = replace(data, table=replace(data.table, scale=None))
         names = names_of(algorithm)
         shards = shards_of(data, n, settings, names)
-        self.data = taught(data.to(device_of(settings.device)), n, settings, names)
+        self.data = data.to(device_of(settings.device))
+        if settings.fault is not None:
+            from aldsgd.network.faults import taught
+
+            self.data = taught(self.data, n, settings, names)
         self.task = task_of(data, unwrapped(loss))
         self.interim = self.data.subset(test_limit=settings.interim_images)
         if settings.personalised:

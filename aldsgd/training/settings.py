@@ -11,9 +11,6 @@ import torch
 
 from aldsgd.engines import ENGINE_CHOICES
 from aldsgd.graphs.links import Link
-from aldsgd.network.clocks import Clock
-from aldsgd.network.defences import Defence
-from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
 from aldsgd.support.choices import POLICIES, PRECISIONS, STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, checked_switches, whole
@@ -21,10 +18,15 @@ from aldsgd.training.given import RecordsGiven, derived_default
 from aldsgd.training.options import OPTIMIZER_DEFAULTS, TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
 
+if TYPE_CHECKING:
+    from aldsgd.network.clocks import Clock
+
 LARGEST = 10**9
 CHOICES = {"precision": PRECISIONS, "start": STARTS, "batchnorm": POLICIES, "engine": ENGINE_CHOICES}
 #: The fields whose defaults depend on the optimizer.
 OF_THE_OPTIMIZER = frozenset({"lr", "weight_decay"})
+#: The fields that ask for a fault or describe a defence.
+OF_FAULTS = ("fault", "defence", "radius", "trim", "lead_cap")
 
 
 @dataclass(frozen=True)
@@ -66,7 +68,7 @@ class Settings(TrainingOptions, RecordsGiven):
 
     schedule_per: str = "epoch"
     link: Link = field(default_factory=Link)
-    clock: Clock | None = None
+    clock: "Clock | None" = None
     device: str = "cpu"
     engine: str = "auto"
 
@@ -130,18 +132,26 @@ class Settings(TrainingOptions, RecordsGiven):
                 raise ConfigError(f"lr_drops = {self.lr_drops} must be pairs (epoch, factor), neither of them negative")
         for name, known in CHOICES.items():
             checked_choice(name, getattr(self, name), known)
-        for name, kind in (("link", Link), ("clock", Clock | None)):
-            if not isinstance(value := getattr(self, name), kind):
-                raise ConfigError(f"{name} = {value!r:.80} must be an aldsgd.{name}s.{name.capitalize()}")
-        if self.clock is not None and not self.compute_seconds > 0:
-            raise ConfigError("virtual time needs compute_seconds above 0, the mean seconds of a gradient")
+        if not isinstance(self.link, Link):
+            raise ConfigError(f"link = {self.link!r:.80} must be an aldsgd.links.Link")
+        if self.clock is not None:
+            from aldsgd.network.clocks import Clock
+
+            if not isinstance(self.clock, Clock):
+                raise ConfigError(f"clock = {self.clock!r:.80} must be an aldsgd.clocks.Clock")
+            if not self.compute_seconds > 0:
+                raise ConfigError("virtual time needs compute_seconds above 0, the mean seconds of a gradient")
         self._take_optimizer_defaults()
         check_local(self)
         if "schedule_per" in self.given:  # a new object, so that ``dataclasses.replace`` cannot take it for the default
             object.__setattr__(self, "schedule_per", self.schedule_per.encode().decode())
         object.__setattr__(self, "faulty", tuple(self.faulty))
-        fault_of(self)
-        Defence(self.defence, self.radius, self.trim, self.lead_cap)
+        if any(getattr(self, name) != getattr(TrainingOptions, name) for name in OF_FAULTS):
+            from aldsgd.network.defences import Defence
+            from aldsgd.network.faults import fault_of
+
+            fault_of(self)
+            Defence(self.defence, self.radius, self.trim, self.lead_cap)
         self._reject_unused()
 
     def __setstate__(self, state: dict[str, Any]) -> None:

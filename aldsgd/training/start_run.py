@@ -14,24 +14,19 @@ from typing import TYPE_CHECKING, Any
 import torch.distributed as dist
 from torch import nn
 
-from aldsgd.asynchronous import Asynchronous
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.checks import checked
-from aldsgd.network.clocks import Clock
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, checked_switches, whole
-from aldsgd.tracking import module_state
-from aldsgd.training.engine_choice import choose_engine, describe_engine
-from aldsgd.training.repeatable import ModuleVariables
+from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
-from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.settings import Settings, several
 from aldsgd.training.stepper import Stepper, Steps
 from aldsgd.training.trainer import Trainer
-from aldsgd.training.unused_settings import check_task, passed_over, undone
+from aldsgd.training.unused_settings import check_task, describe_unreached
+from aldsgd.training.users_code import CodeWatch, checked_without_trace
 from aldsgd.training.watching import Watcher, everyone
 from aldsgd.workers import models
 from aldsgd.workers.precision import on_device
@@ -55,18 +50,16 @@ def trainer_for(
     defended = settings.defence != "none" or settings.lead_cap is not None
     if settings.clock is not None and not (settings.fault or defended):
         algorithm = algorithm.in_virtual_time()
-    asynchronous = isinstance(algorithm, Asynchronous)
+    asynchronous = getattr(algorithm, "asynchronous", False)  # the Trainer rejects what is no method
     if (asynchronous or settings.real) and (settings.fault or defended):
         raise ConfigError("asynchronous methods support neither faulty messages nor defences; leave them out")
     if settings.real and settings.clock is not None:
         raise ConfigError("real and clock cannot be combined, since a clock is for virtual time; give only one of them")
-    if isinstance(algorithm, Asynchronous) and algorithm.centre_moves and several(settings.lr):
+    if getattr(algorithm, "centre_moves", False) and several(settings.lr):
         raise ConfigError("the server has one learning rate; give one, not one per worker")
     virtual = not settings.real and (asynchronous or settings.clock is not None)
     if virtual and network is not None and network.size > 1:
         raise ConfigError("virtual time runs in one process; start it without torchrun, or with --real")
-    if virtual and settings.clock is None:
-        settings = replace(settings, clock=Clock())
     stepper: type[Steps] = Stepper
     if settings.real:
         from aldsgd.asynchronous.peers import PeerStepper
@@ -74,7 +67,9 @@ def trainer_for(
         stepper = PeerStepper
     elif virtual:
         from aldsgd.asynchronous.virtual_time import AsynchronousStepper, TimedStepper
+        from aldsgd.network.clocks import Clock
 
+        settings = settings if settings.clock else replace(settings, clock=Clock())
         stepper = AsynchronousStepper if asynchronous else TimedStepper
     return Trainer(algorithm, build, data, settings, loss, network, stepper)
 
@@ -93,18 +88,17 @@ def _joined(algorithm: Algorithm, device: str) -> Iterator[tuple["World", LocalN
         yield world, ProcessNetwork(algorithm.n, world, algorithm.centres)
 
 
-def watched(trainer: Trainer, on_record: Watcher | None, progress: bool) -> Result:
-    """The result of a run, with warnings of what it was given in vain; the first process alone gives them."""
-    first = trainer.network.rank == 0
-    for said in passed_over(trainer) if first else ():
-        warnings.warn(said, stacklevel=3)
-    default = trainer.workers.engine
-    choose_engine(trainer)
-    if first and (progress or trainer.workers.engine != default):
+def _run_and_warn(trainer: Trainer, on_record: Watcher | None, progress: bool) -> Result:
+    """Train a run. Rank 0 reports its engine, and warns of the settings that have no effect."""
+    is_first, default = trainer.network.rank == 0, trainer.workers.engine
+    for message in describe_unreached(trainer.settings, trainer.local, trainer.steps) if is_first else ():
+        warnings.warn(message, stacklevel=3)
+    trainer.choose_engine()
+    if is_first and (progress or trainer.workers.engine != default):
         print(describe_engine(trainer.workers, trainer.network), file=sys.stderr)
-    result = trainer.run(on_record, progress)
-    for said in undone(trainer, result) if first else ():
-        warnings.warn(said, stacklevel=3)
+    result = trainer.run(everyone(on_record), progress and is_first)
+    for message in trainer.describe_unapplied(result) if is_first else ():
+        warnings.warn(message, stacklevel=3)
     return result
 
 
@@ -144,20 +138,19 @@ def train(
     checked_switches({"progress": progress})
     check_task(data, loss)
     chosen = Settings(**settings)
-    with TURN, module_state.preserved(algorithm):
-        algorithm = checked(algorithm)
+    with TURN:
+        algorithm = checked_without_trace(algorithm)
     if isinstance(build, str):
         result = train(algorithm, models.for_data(build, data), data, progress, loss, on_record, **settings)
         result.about["model"] = build  # from which ``load_model`` builds it again
         return result
     if (dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]) == 1:
-        with TURN, on_device(chosen.device), ModuleVariables(algorithm):
-            trainer = trainer_for(algorithm, build, data, chosen, loss)
-            return watched(trainer, everyone(on_record), progress)
-    with _joined(algorithm, chosen.device) as (world, network), ModuleVariables(algorithm):
+        with TURN, on_device(chosen.device), CodeWatch(algorithm):
+            return _run_and_warn(trainer_for(algorithm, build, data, chosen, loss), on_record, progress)
+    with _joined(algorithm, chosen.device) as (world, network), CodeWatch(algorithm):
         chosen = replace(chosen, device=world.device)
         trainer = world.together(lambda: trainer_for(algorithm, build, data, chosen, loss, network))
-        result = watched(trainer, everyone(on_record), progress and world.rank == 0)
+        result = _run_and_warn(trainer, on_record, progress)
         return replace(result, rows=json.loads(world.first(lambda: json.dumps(result.rows))))
 
 
@@ -176,8 +169,10 @@ def extend(result: Result, epochs: int, *, progress: bool = False, on_record: Wa
     Raises:
         ConfigError: The result was unpickled, or its schedule depends on the number of epochs.
     """
+    from aldsgd.training.resuming.checkpoint import Checkpoints
+
     finished, state = result.trainer, result.state
-    if state is None:
+    if finished is None or state is None:
         raise ConfigError(
             "this result has no final state, since pickling leaves that out; extend it in the program that trained it, "
             "or train with experiments.run --keep-state"

@@ -14,6 +14,7 @@ from weakref import proxy
 import torch
 from torch import Tensor
 
+from aldsgd.engines.choice import Choice, Situation
 from aldsgd.method.algorithm import Algorithm, set_same_start
 from aldsgd.method.checks import check_step
 from aldsgd.method.contact import ContactMonitor
@@ -22,14 +23,11 @@ from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
-from aldsgd.training.cuda_graphs import EventClock, StepGraphs
 from aldsgd.training.engine_choice import settle_engine
 from aldsgd.training.gradients import Passes
-from aldsgd.training.own_code import runs_only_builtin_code
-from aldsgd.training.repeatable import warn_of_draws
-from aldsgd.training.resuming.checkpoint import layout
-from aldsgd.training.row_check import check_rows_are_independent
+from aldsgd.training.self_check import check_passes
 from aldsgd.training.settings import Settings
+from aldsgd.training.users_code import warn_of_draws
 from aldsgd.training.watching import divergence
 from aldsgd.workers.engines import situation_of
 from aldsgd.workers.flat_models import remembered, trainable
@@ -37,45 +35,44 @@ from aldsgd.workers.optimizer import LocalRule
 
 if TYPE_CHECKING:
     from aldsgd.network.faulty_network import FaultyNetwork
+    from aldsgd.training.cuda_graphs import EventClock, StepGraphs
 
-#: Told of each step and the losses (w,) in it, None where workers do not wait for each other.
+#: Receives the number of each step and its losses (w,). They are None if the workers do not wait for each other.
 OnStep = Callable[[int, Tensor | None], None]
+#: Receives the number of steps taken in an unfinished epoch. It may write a checkpoint, or stop the run by raising.
+BetweenSteps = Callable[[int], None]
 
 
 class Steps:
     """What all ways to take steps have in common.
 
-    Args:
-        network: where the workers live. passes: their losses and gradients, which are taken at their ``parameters``.
-
     Attributes:
-        state: ``x`` (w + c, P), the models, and the method's own tensors. local: the local rule. meter: what
-            synchronous steps sent. files: of how many workers, centres and other things a checkpoint keeps tensors,
-            those of ``hosted`` from this process. diverged: first step at which a loss was no number, or too large.
+        network: Where the workers live.
+        passes: Computes the workers' losses and gradients.
+        state: The models ``x`` (w + c, P) and the method's own tensors.
+        local: The local optimizer.
+        meter: Counts what the synchronous steps send.
+        files: The number of files in a checkpoint, usually one for each worker and centre.
+        hosted: The files whose tensors this process holds.
+        diverged: The first step at which a loss was not finite or too large.
     """
 
-    #: Whether models may move while a gradient is taken at them as they were.
-    apart = False
+    #: Whether a model may move while its gradient is computed. ``state.x`` is then not the engine's memory.
+    has_stale_gradients = False
     #: Whether the engine has been chosen and checked.
-    checked = False
-    #: Whether the steps may be recorded as CUDA graphs.
-    may_capture = False
+    has_checked_engine = False
     #: The CUDA graphs of the steps, or None if the steps are not recorded.
-    graphs: StepGraphs | None = None
-    distrust: "FaultyNetwork | None" = None
+    graphs: "StepGraphs | None" = None
+    #: The network with the run's faults and defences, if it has any.
+    faulty_network: "FaultyNetwork | None" = None
     algorithm: Any
     local: LocalRule
-    #: Called between two steps of an epoch with the number of steps taken in it. The trainer may write a checkpoint
-    #: there, or stop the run by raising.
-    between_steps: Callable[[int], None] | None = None
-    #: Steps of the next epoch that were taken before the checkpoint from which the run resumes.
-    resume_at = 0
 
     def __init__(self, algorithm: Algorithm, settings: Settings, network: LocalNetwork, passes: Passes):
         self.algorithm, self.settings, self.network, self.passes = algorithm, settings, network, passes
         self.workers, self.steps = passes.workers, passes.steps
         shapes = [p.shape for p in trainable(self.workers.modules[0])]
-        x = self.workers.rows.clone() if self.apart else self.workers.rows
+        x = self.workers.rows.clone() if self.has_stale_gradients else self.workers.rows
         given = State(x=x, second=passes.second, receiver=passes.judge)
         self.state = started(algorithm, x, shapes, given)
         set_same_start(algorithm, settings.start != "different")
@@ -91,48 +88,53 @@ class Steps:
         """Whether the steps are replayed as CUDA graphs."""
         return self.graphs is not None
 
-    def rule(self, rows: Tensor, workers: Sequence[int], **sources: Any) -> LocalRule:
-        """The local rule of some rows (w, P); sources: as of ``LocalRule``."""
-        return LocalRule(rows, workers, self.settings, self.steps, self.state.shapes, **sources)
+    def rule(self, rows: Tensor, workers: Sequence[int], **options: Any) -> LocalRule:
+        """Return a local optimizer for the models ``rows`` (w, P) of some workers."""
+        return LocalRule(rows, workers, self.settings, self.steps, self.state.shapes, **options)
 
-    def train(self, epoch: int, on_step: OnStep) -> Tensor:
-        """Train one epoch, counted from 0: each hosted worker's mean loss (w,), float64 on the CPU."""
+    def train(self, epoch: int, position: int, on_step: OnStep, between_steps: BetweenSteps) -> Tensor:
+        """Train an epoch, counted from 0, whose first ``position`` steps are done.
+
+        Returns the mean loss (w,) of each hosted worker, in float64 on the CPU.
+        """
         raise NotImplementedError
 
-    def check_engine(self) -> None:
-        """Compare the workers' engine with the plain loop, unless that has been done. Every process must call this."""
-        if not self.checked:
-            settle_engine(self, situation_of(self.workers))
+    def check_engine(self, situation: Situation | None = None, first: Choice | None = None) -> None:
+        """Check the engine once, and replace it if it fails (``settle_engine``). Every process must call this."""
+        if self.has_checked_engine:
+            return
+        self.has_checked_engine = True
+
+        def check() -> str | None:
+            return check_passes(self.passes, self.graphs.gradients if self.graphs else None, decay=self.local.decay)
+
+        situation = situation or situation_of(self.workers)
+        settle_engine(self.workers, self.network, situation, first, check=check, on_switch=self.renew_graphs)
 
     def renew_graphs(self) -> None:
         """Drop the CUDA graphs of an earlier engine, and prepare those of the present one if it can be replayed."""
-        self.graphs = None
-        if self.may_capture and self.workers.device.type == "cuda" and self.workers.active_engine.replayable:
-            self.graphs = StepGraphs(self)
 
     def finish(self, first: int, steps: int) -> Tensor:
-        """End an epoch of so many steps, from step ``first`` on: each worker's mean loss over its own. The host waits
-        for the device."""
+        """End an epoch of so many steps from step ``first``, and return the mean losses. This waits for the device."""
         passes = self.passes
         mean = (passes.total / passes.taken).cpu()
-        sound = int(self.network.gather(passes.sound.double().expand(len(passes.losses))).min())
-        if sound < steps:
-            self.note_divergence(first + sound)
+        bounded_steps = int(self.network.gather(passes.sound.double().expand(len(passes.losses))).min())
+        if bounded_steps < steps:
+            self.note_divergence(first + bounded_steps)
         return mean
 
     def note_divergence(self, step: int) -> None:
-        """Say, the first time, that a loss at this step was no number, or too large."""
+        """Warn, once in a run, that a loss at this step was not finite or too large."""
         if self.diverged is None:
             self.diverged = step
             total = self.settings.epochs * self.steps
             lr = self.settings.lr
-            if callable(self.settings.optimizer):  # which may have rates of its own
+            if callable(self.settings.optimizer):  # which may have its own learning rates
                 lr = max(group.get("initial_lr", math.nan) for group in self.local.own[0].optimizer.param_groups)
-            said = divergence(step, total, self.passes.samples.bound, lr, self.algorithm)
-            warnings.warn(said, stacklevel=5)
+            warnings.warn(divergence(step, total, self.passes.samples.bound, lr, self.algorithm), stacklevel=5)
 
     def report(self, epoch: int, rows: list[dict]) -> None:
-        """Add to the records after ``epoch`` epochs, of workers, centres and the network, what was spent."""
+        """Add the bytes, rounds and modelled times after ``epoch`` epochs to the rows of the log."""
         seconds = (epoch * self.steps + FORWARD * self.meter.passes) * self.settings.compute_seconds
         rows[-1] |= {
             "logical_bytes": self.meter.bytes,
@@ -145,50 +147,42 @@ class Steps:
         """Raise ConfigError if an optimizer was asked for, and the method moves the workers without it."""
 
     def account(self) -> dict:
-        """What the record of the run says further of it at its end (JSON-able)."""
+        """Return further fields for the record of the finished run. JSON can hold them."""
         return {}
 
     def tensors(self, i: int) -> dict[str, Tensor]:
-        """What a checkpoint keeps of a worker or a centre, by name, in place; of one that lives elsewhere, tensors of
-        the same shapes."""
+        """Return what a checkpoint keeps of a worker or centre, in place. For another process's, only shapes count."""
         place = i - self.hosted.start if i in self.hosted else 0
         kept = {"x": self.state.x[place]}
         kept |= {f"state.{name}": getattr(self.state, name)[place] for name in self.algorithm.state}
-        if self.distrust is not None:
-            kept |= {f"distrust.{name}": value for name, value in self.distrust.saved(i).items()}
+        if self.faulty_network is not None:  # stored checkpoints fix the prefix
+            kept |= {f"distrust.{name}": value for name, value in self.faulty_network.saved(i).items()}
         if i < self.algorithm.n:
             kept |= {f"buffer.{k}": buffer for k, buffer in enumerate(remembered(self.workers.modules[place]))}
         return kept | {f"optimizer.{name}": value for name, value in self.optimizer(i, place).items()}
 
     def optimizer(self, i: int, place: int) -> dict[str, Tensor]:
-        """What a checkpoint keeps of the optimizer of a worker or a centre, at a place among the hosted ones."""
+        """Return the optimizer's state for worker or centre i, which has this place among the hosted ones."""
         return self.local.saved(place) if i < self.algorithm.n else {}
 
-    def layouts(self, progress: Mapping) -> dict[int, dict]:
-        """Layout of the tensors of each file of a checkpoint with this ``progress``."""
-        return {i: layout(self.tensors(i)) for i in range(self.files)}
+    def tensors_at(self, progress: Mapping) -> list[dict[str, Tensor]]:
+        """Return tensors of the shapes that each file of a checkpoint with this ``progress`` must have."""
+        return [self.tensors(i) for i in range(self.files)]
 
     def progress(self) -> dict:
-        """What a checkpoint keeps beside tensors and meters (JSON-able)."""
+        """Return what a checkpoint keeps besides the tensors and the meter. JSON can hold it."""
         return {}
 
     def restore(self, progress: Mapping) -> None:
-        """Go back to a ``progress``, before its tensors are read."""
+        """Restore a checkpoint's ``progress``, before its tensors are read. Only rank 0 calls this."""
 
     def restore_rules(self, progress: Mapping, saved: Sequence[dict[str, Tensor]]) -> None:
-        """Go back to the optimizers at a ``progress``, ``saved`` of each hosted worker and centre."""
+        """Restore the optimizers from the ``saved`` state of each hosted worker and centre."""
         self.local.restore(saved[: len(self.workers.hosted)], progress["step"])
 
 
 class Stepper(Steps):
-    """Steps that all workers take together.
-
-    Args:
-        capture: whether to record CUDA graphs; None: where the device and the engine allow it.
-
-    Attributes:
-        seen: the network as workers see it, with faults and defences.
-    """
+    """Steps that all workers take together. With ``capture=False``, they are never recorded as CUDA graphs."""
 
     def __init__(
         self,
@@ -199,35 +193,51 @@ class Stepper(Steps):
         capture: bool | None = None,
     ):
         super().__init__(algorithm, settings, network, passes)
-        workers = self.workers
-        device, me = workers.device, proxy(self)  # held weakly, so that a finished run goes at once
-        self.local = self.rule(workers.parameters, workers.hosted, again=lambda: me.again(), unused=workers.unused)
+        workers, weak = self.workers, proxy(self)  # so that a finished run frees its memory at once
+        self.local = self.rule(workers.parameters, workers.hosted, again=lambda: weak.again(), unused=workers.unused)
         if settings.fault is not None or settings.defence != "none" or settings.lead_cap is not None:
             from aldsgd.network.faulty_network import distrusted
 
-            self.distrust = distrusted(network, algorithm, self.state, settings)
-        self.seen = self.distrust or network
-        if network.size > 1 and not runs_only_builtin_code(algorithm):
+            self.faulty_network = distrusted(network, algorithm, self.state, settings)
+        if network.size > 1:
+            from aldsgd.training.row_check import check_rows_are_independent
+
             check_rows_are_independent(algorithm)
-        self.may_capture = capture is not False
+        self.timer: EventClock | None = None
+        if workers.device.type == "cuda":
+            from aldsgd.training import cuda_graphs
+
+            self.timer = cuda_graphs.EventClock()
+        self.may_capture = capture is not False and workers.device.type == "cuda"
         self.renew_graphs()
-        self.timer = EventClock() if device.type == "cuda" else None
         #: The further gradients that the present step declares and has not taken yet.
         self.declared = 0
 
-    def train(self, epoch: int, on_step: OnStep) -> Tensor:
-        self.begin(epoch, self.resume_at)
-        for t in range(epoch * self.steps + self.resume_at, (epoch + 1) * self.steps):
+    def renew_graphs(self) -> None:
+        self.graphs = None
+        if self.may_capture and self.workers.active_engine.replayable:
+            from aldsgd.training.cuda_graphs import StepGraphs
+
+            weak = proxy(self)
+            self.graphs = StepGraphs(
+                self.algorithm, self.network, self.state, self.passes, self.local, lambda step: weak.update(step)
+            )
+            # A graph can hold neither messages between processes nor faults that the host draws.
+            self.graphs.records_updates = self.network.size == 1 and self.faulty_network is None
+
+    def train(self, epoch: int, position: int, on_step: OnStep, between_steps: BetweenSteps) -> Tensor:
+        self.begin(epoch, position)
+        for t in range(epoch * self.steps + position, (epoch + 1) * self.steps):
             self.run(step := self.algorithm.step(t), t, on_step)
             self.local.next()
-            if self.between_steps is not None and (t + 1) % self.steps:
-                self.between_steps((t + 1) % self.steps)
+            if (t + 1) % self.steps:
+                between_steps((t + 1) % self.steps)
         if epoch + 1 == self.settings.epochs and self.network.rank == 0:
             warn_of_draws(self.algorithm, step, t)
         return self.finish(epoch * self.steps, self.steps)
 
     def begin(self, epoch: int, position: int = 0) -> None:
-        """Begin an epoch, of whose mini-batches so many have been taken before."""
+        """Begin an epoch whose first ``position`` steps are done."""
         set_same_start(self.algorithm, self.settings.start != "different")  # another run may share the method
         self.passes.begin(epoch, position)
         if not self.workers.active_engine.replayable:  # the engine has been replaced
@@ -237,11 +247,11 @@ class Stepper(Steps):
             self.timer.start(self.network.seconds)
 
     def run(self, step: Step, t: int, on_step: OnStep | None = None) -> None:
-        """Take the next step of the epoch, which is step ``t`` of the run, count what it sends, and tell of it."""
+        """Take the next step of the epoch, which is step t of the run."""
         self.network.step = t
         self.meter.count(step)
         if step.ahead is not None:
-            send_ahead(step, self.seen, self.state)
+            send_ahead(step, self.faulty_network or self.network, self.state)
         passes, hosted = self.passes, self.workers.hosted
         acting = None if step.acting is None else [i for i, worker in enumerate(hosted) if worker in step.acting]
         graphs = self.graphs if acting is None else None
@@ -264,8 +274,18 @@ class Stepper(Steps):
         if on_step is not None:
             on_step(t, passes.losses.clone())
 
+    def update(self, step: Step, acting: list[int] | None = None) -> None:
+        """Apply the optimizer and the exchanges of a step to the models, given their gradients."""
+        self.declared = step.gradients - 1
+        self.local.acting = acting
+        network, gradients = self.faulty_network or self.network, self.workers.gradients
+        if self.faulty_network is not None:
+            self.faulty_network.disturb(self.workers.parameters, gradients)
+        with full_float32(self.workers.device):
+            advance(self.algorithm, step, network, self.state, gradients, self.local, self.passes.losses)
+
     def again(self) -> Tensor:
-        """Gradients of the mini-batches of this step at the models as they are now (``Passes.again``)."""
+        """Return the gradients of this step's mini-batches at the present models, and count their cost."""
         if self.declared:
             self.declared -= 1
         elif self.settings.clock is None:
@@ -288,16 +308,6 @@ class Stepper(Steps):
                 f"{type(self.algorithm).__name__} updates the workers without the local optimizer, so the optimizer "
                 "and its momentum have no effect; leave them out, or call local(direction) in update"
             )
-
-    def update(self, step: Step, acting: list[int] | None = None) -> None:
-        """Choose leaders, move and mix."""
-        self.declared = step.gradients - 1
-        self.local.acting = acting
-        gradients = self.workers.gradients
-        if self.distrust is not None:
-            self.distrust.disturb(self.workers.parameters, gradients)
-        with full_float32(self.workers.device):
-            advance(self.algorithm, step, self.seen, self.state, gradients, self.local, self.passes.losses)
 
     def finish(self, first: int, steps: int) -> Tensor:
         if self.timer is not None:

@@ -1,11 +1,14 @@
 """The training loop: build the workers of a method, train them epoch by epoch, and evaluate them."""
 
+import math
 import time
+import warnings
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import replace
+from contextlib import contextmanager
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import torch
 from torch import Tensor, nn
@@ -13,6 +16,8 @@ from torch import Tensor, nn
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
+from aldsgd.engines import ENGINES
+from aldsgd.engines.choice import SHORT_SECONDS, Choice, choose
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.cautions import warn_of_two_momenta
 from aldsgd.method.changes import MethodHistory
@@ -21,26 +26,28 @@ from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
-from aldsgd.tracking.values import RunConstants
-from aldsgd.training.engine_choice import choose_engine
-from aldsgd.training.evaluating import averaged_state, evaluate
+from aldsgd.tracking.source_digests import project_digest
+from aldsgd.training.engine_choice import situation_of_run
+from aldsgd.training.evaluating import averaged_state, evaluate, loss_rows
 from aldsgd.training.gradients import Passes, batch_of
-from aldsgd.training.repeatable import ModuleVariables, attributes, warn_of_changed
+from aldsgd.training.rehearsal import beginning
 from aldsgd.training.result import Result
-from aldsgd.training.resuming import restoring
-from aldsgd.training.resuming.checkpoint import Checkpoints
-from aldsgd.training.resuming.checkpointer import Abandoned, Checkpointer
-from aldsgd.training.resuming.identity import beginning, check_processes_agree, identity_of
-from aldsgd.training.resuming.mid_epoch import MidEpoch
-from aldsgd.training.resuming.saving import save_checkpoint
+from aldsgd.training.resuming.final_state import FinalState
+from aldsgd.training.resuming.mid_epoch import Abandoned, MidEpoch, describe_position
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import OnStep, Stepper, Steps
+from aldsgd.training.unused_settings import check_new_run, describe_unapplied
+from aldsgd.training.users_code import CodeWatch, RunConstants
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator
-from aldsgd.workers.precision import check_rounding
+from aldsgd.workers.precision import check_rounding, keep_freed_memory
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
+
+if TYPE_CHECKING:  # a run without checkpoints does not import their modules
+    from aldsgd.training.resuming.checkpoint import Checkpoints, Compared, Snapshot
+    from aldsgd.training.resuming.checkpointer import Checkpointer
 
 
 class Trainer:
@@ -88,7 +95,7 @@ class Trainer:
         self.has_unsaved_state = False
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
         self._loss, self._stepper_class = loss, stepper
-        self.load_samples(data)
+        self._load_samples(data)
         self.network = network or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
         self.workers = Workers(
             build,
@@ -106,7 +113,7 @@ class Trainer:
             self.settings = replace(settings, precision=self.workers.arithmetic.precision)
         for name, values in (("input", data.train_inputs), ("target", data.train_targets)):
             check_rounding(name, values, self.workers.dtype)
-        self.prepare_steps()
+        self._prepare_steps()
         self.seconds_compute = self.seconds_evaluation = 0.0
         self.unsound: dict[int, int] = {}
         self.begun, self.spent = 0, 0.0
@@ -118,8 +125,8 @@ class Trainer:
         self.may_fall_back = False
         #: The number of threads that torch has; an engine may divide them among the workers during an epoch.
         self.threads = torch.get_num_threads()
-        #: The CPU engine of the checkpoint from which the run resumes.
-        self.checkpoint_engine: str | None = None
+        #: The engine that "auto" tries first, to keep the rounding of a checkpoint or of another run.
+        self.preferred_engine: Choice | None = None
         #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
         self.earlier_sources: list[str] = []
         self.checkpointer: Checkpointer | None = None
@@ -127,13 +134,13 @@ class Trainer:
         self.also = settings.also
         self._timed_since = 0.0, 0.0
 
-    def load_samples(self, data: Data) -> None:
+    def _load_samples(self, data: Data) -> None:
         """Divide the data among the workers."""
         self.given_data, self.samples = data, Samples(self.algorithm, data, self.settings, self._loss)
         self.data, self.task = self.samples.data, self.samples.task
         self.steps = self.samples.steps
 
-    def prepare_steps(self) -> None:
+    def _prepare_steps(self) -> None:
         """Try the model and the loss on a first batch, and create the stepper and the evaluators."""
         algorithm, settings = self.algorithm, self.settings
         index = self.batches.epoch(0, self.workers.hosted[:1]).index[:, 0].to(self.workers.device)
@@ -162,37 +169,53 @@ class Trainer:
         """The first step at which a worker's loss was not finite or too large, or None."""
         return self.stepper.diverged
 
+    def choose_engine(self) -> None:
+        """Choose and check the engine, unless that has been done. Every process must call this."""
+        workers, stepper = self.workers, self.stepper
+        if stepper.has_checked_engine:
+            return
+        # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
+        steps, threads = self.settings.epochs * self.steps, self.threads if self.network.size == 1 else 1
+        situation = situation_of_run(workers, self.first_inputs, steps, threads=threads, is_captured=stepper.captured)
+        if situation.seconds > SHORT_SECONDS:
+            keep_freed_memory()
+        if self.may_fall_back:
+            stepper.check_engine(situation, Choice(workers.engine, workers.engine_reason))
+        elif self.settings.engine == "auto":
+            stepper.check_engine(situation, self.preferred_engine or choose(situation))
+        else:
+            stepper.check_engine()
+
     def train_epoch(self, epoch: int, on_step: OnStep = lambda step, losses: None) -> Tensor:
         """Train one epoch (counted from 0) and return the mean training loss of each hosted worker, in float64."""
         set_run_seed(self.algorithm, self.settings.seed)  # another trainer may share the method
-        choose_engine(self)
+        self.choose_engine()
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is not None and unfinished.train_loss is not None:
-            if self.stepper.apart:  # the models are evaluated where the gradients are taken
+            if self.stepper.has_stale_gradients:  # the models are evaluated where the gradients are taken
                 self.workers.parameters.copy_(self.state.x[: len(self.workers.hosted)])
             return torch.tensor([unfinished.train_loss[i] for i in self.workers.hosted], dtype=torch.float64)
         if unfinished is not None:
             unfinished.restore(self.passes, self.network)
-        self.stepper.resume_at = 0 if unfinished is None else unfinished.position
+        position = 0 if unfinished is None else unfinished.position
         self._timed_since = time.perf_counter(), self.network.seconds
         with self.workers.active_engine.threads():
-            losses = self.stepper.train(epoch, on_step)
+            losses = self.stepper.train(epoch, position, on_step, partial(self._between_steps, epoch))
         if epoch + 1 == self.settings.epochs:
             self.stepper.contact.examine(self.algorithm)
         name_unsound(self.network, len(self.workers.hosted), self.unsound, epoch + 1)
         self._count_compute_seconds()
         return losses
 
+    def _between_steps(self, epoch: int, position: int) -> None:
+        if self.checkpointer is not None and self.checkpointer.is_due():
+            self._count_compute_seconds()
+            self.checkpointer.save(epoch, MidEpoch.between_steps(position, self.passes, self.network))
+            self._timed_since = time.perf_counter(), self.network.seconds
+
     def _count_compute_seconds(self) -> None:
         started, mixing = self._timed_since
         self.seconds_compute += time.perf_counter() - started - (self.network.seconds - mixing)
-
-    @contextmanager
-    def untimed(self) -> Iterator[None]:
-        """Exclude a block between two steps from the run's compute time."""
-        self._count_compute_seconds()
-        yield
-        self._timed_since = time.perf_counter(), self.network.seconds
 
     def record(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Evaluate after an epoch (counted from 1) and return its log rows.
@@ -200,15 +223,22 @@ class Trainer:
         There is one row per worker, one per centre and one that summarises all workers. Every process must call this;
         only rank 0 gets the rows. ``train_loss`` is the result of ``train_epoch``.
         """
-        started = time.perf_counter()
-        rows = evaluate(self, epoch, train_loss)
-        if self.network.rank > 0:
+        started, network, n = time.perf_counter(), self.network, self.algorithm.n
+        evaluators = {"": self.interim}
+        if epoch == self.settings.epochs or self.settings.interim_images is None:
+            evaluators = {"": self.evaluator} | {f"{name}_": replace(self.evaluator, policy=name) for name in self.also}
+        centres = [network.bring(i, [self.stepper.tensors(i)["x"]])[0] for i in range(n, n + self.algorithm.centres)]
+        losses = loss_rows(network.gather(train_loss), len(centres), has_diverged=self.diverged is not None)
+        metrics = evaluate(self.workers, network, evaluators, centres, self.checkpointer)
+        if network.rank > 0:
             return []
+        parts = zip([*range(n + len(centres)), None], losses, metrics, strict=True)
+        rows = [{"epoch": epoch, "step": epoch * self.steps, "worker": i} | loss | own for i, loss, own in parts]
         self.seconds_evaluation += time.perf_counter() - started
         self.stepper.report(epoch, rows)
         rows[-1] |= {
             "seconds_compute": self.seconds_compute,
-            "seconds_mixing": self.network.seconds,
+            "seconds_mixing": network.seconds,
             "seconds_evaluation": self.seconds_evaluation,
         }
         return rows
@@ -251,27 +281,15 @@ class Trainer:
         folder = checkpoints if every else None
         if deadline is not None and folder is None:
             raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
-        restoring.follow_checkpoint(self, folder)
         common = {"checkpoint_every": None if folder is None else every, "a deadline": deadline is not None}
-        check_processes_agree(self, common)
-        store = None if folder is None else Checkpoints(folder, self.identity())
-        self.workers.join()  # undoes ``_finish``, in case this trainer has run before
-        for module in self.workers.modules:
-            out_of_units(module)
-        rows = restoring.start_or_resume(self, store)
-        choose_engine(self)
+        store, rows = self._start(folder, common)
         if rows:
             on_record(rows)
         self.history = history = self.history or MethodHistory(self.algorithm)
-        self._initial_attributes, self._variables = attributes(self.algorithm), ModuleVariables(self.algorithm)
-        watching: AbstractContextManager = nullcontext()
-        if store is not None:
-            checkpointer = Checkpointer(self, store, rows, every=every, seconds=checkpoint_seconds, deadline=deadline)
-            watching = checkpointer.watching()
         epochs = self.settings.epochs
         with (
-            self._variables,
-            watching,
+            CodeWatch(self.algorithm, self.constants) as self._watch,
+            self._checkpointing(store, rows, every, checkpoint_seconds, deadline),
             forked(),
             bar(epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar,
         ):
@@ -283,7 +301,12 @@ class Trainer:
                     on_step(step, losses)
 
             for epoch in range(self.begun, epochs):
-                train_loss = self._train_with_checkpoints(epoch, after_step)
+                is_first = epoch == self.begun and self._has_steps_left
+                self.workers.reseed("method", self.network.rank, epoch)
+                train_loss = self.train_epoch(epoch, after_step)
+                if is_first:
+                    self.stepper.check_optimizer_is_used()
+                    self._warn_of_unsaved_state()
                 is_due = (epoch + 1) % self.settings.eval_every == 0 or epoch + 1 == epochs
                 if is_due and (new_rows := self._record_with_checkpoints(epoch, train_loss)):
                     rows += new_rows
@@ -293,23 +316,42 @@ class Trainer:
                     self.checkpointer.after_epoch(epoch + 1)
             return self._finish(rows)
 
-    def _train_with_checkpoints(self, epoch: int, on_step: OnStep) -> Tensor:
-        """Train what remains of an epoch, and return the workers' mean losses."""
-        has_steps = self.unfinished is None or self.unfinished.train_loss is None
-        if self.checkpointer is not None:
-            self.checkpointer.before_epoch(epoch, has_steps=has_steps)
-        self.workers.reseed("method", self.network.rank, epoch)
-        train_loss = self.train_epoch(epoch, on_step)
-        if epoch == self.begun and has_steps:
-            self.stepper.check_optimizer_is_used()
-            self.warn_of_unsaved_state()
-        return train_loss
+    def _start(self, folder: str | Path | None, common: dict) -> "tuple[Checkpoints | None, list[dict]]":
+        """Prepare ``run``, and return its checkpoints and its log so far. All processes must have ``common`` alike."""
+        set_run_seed(self.algorithm, self.settings.seed)
+        if self.network.size > 1 or folder is not None:
+            self._follow_checkpoint(folder)
+        if self.network.size > 1:
+            from aldsgd.training.resuming.identity import check_processes_agree, common_of
 
-    def warn_of_unsaved_state(self) -> None:
-        """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""
+            common |= common_of(self.algorithm, self.settings, self.samples, self.local)
+            check_processes_agree(self.network, self.algorithm, self.settings, self.workers, common)
+        self.workers.join()  # undoes ``_finish``, in case this trainer has run before
+        for module in self.workers.modules:
+            out_of_units(module)
+        store, self.begun, rows = None, 0, []
+        if folder is not None:
+            from aldsgd.training.resuming.checkpoint import Checkpoints
+
+            self.begun, rows = self.resume(store := Checkpoints(folder, self.identity()))
+            if self.workers.forgotten:
+                warnings.warn(f"this run cannot be resumed: {self._describe_forgotten()}", stacklevel=3)
+        position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
+        self.begun_steps = self.begun * self.steps + position
+        self.resumed = describe_position(self.settings.epochs, self.begun, self.unfinished) if self.begun_steps else ""
+        if not self.begun_steps:
+            check_new_run(self.settings, self.local, self.steps)
+        self.choose_engine()
+        return store, rows
+
+    @property
+    def _has_steps_left(self) -> bool:
+        """Whether the next epoch has steps left. It has none if the run was interrupted during its evaluation."""
+        return self.unfinished is None or self.unfinished.train_loss is None
+
+    def _warn_of_unsaved_state(self) -> None:
         if self.network.rank == 0 and not self.has_unsaved_state:
-            has_changed = warn_of_changed(self.algorithm, self._initial_attributes, self.state)
-            self.has_unsaved_state = has_changed or self._variables.warn_of_changed()
+            self.has_unsaved_state = self._watch.warn_of_unsaved_state(self.state)
 
     def _record_with_checkpoints(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Return the log rows of an epoch (counted from 0), or write a checkpoint if the run must stop meanwhile."""
@@ -322,30 +364,168 @@ class Trainer:
 
     def _finish(self, rows: list[dict]) -> Result:
         """Turn the workers into independent models that predict in the units of the data."""
-        self.warn_of_unsaved_state()  # the final state is a checkpoint too
-        self.constants.drop_changed()
-        average, about = averaged_state(self), describe(self.data, None)
+        self._warn_of_unsaved_state()  # the final state is a checkpoint too
+        average, about = averaged_state(self.workers, self.network, self.evaluator), describe(self.data, None)
         self.workers.part()
         self.workers.active_engine.release_memory()
         for module in self.workers.modules:
             in_units(module, about)
         return Result(rows, self.workers, self.build, average, about, trainer=self)
 
-    def save(self, checkpoints: Checkpoints, epoch: int, rows: list[dict], mid_epoch: MidEpoch | None = None) -> None:
+    def describe_unapplied(self, result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
+        """Yield a warning for each setting that the run had no occasion to apply. ``option`` spells its name."""
+        faults = self.stepper.faulty_network
+        had_leaders = faults is None or bool(faults.led[:, 2].any())
+        return describe_unapplied(result, self.algorithm, self.settings, self.samples, had_leaders, option)
+
+    # The remaining methods write and read checkpoints.
+
+    @contextmanager
+    def _checkpointing(
+        self, store: "Checkpoints | None", rows: list[dict], every: int, seconds: float, deadline: float | None
+    ) -> Iterator[None]:
+        """Within the block, ``checkpointer`` writes to ``store``, if there is one."""
+        if store is None:
+            yield
+            return
+        from aldsgd.training.resuming.checkpointer import Checkpointer
+
+        def write(epoch: int, mid_epoch: MidEpoch | None) -> str:
+            self._warn_of_unsaved_state()
+            self.save(store, epoch, rows, mid_epoch)
+            return describe_position(self.settings.epochs, epoch, mid_epoch)
+
+        self.checkpointer = Checkpointer(
+            self.network, write, self.resumed, self._has_steps_left, every, seconds, deadline
+        )
+        try:
+            with self.checkpointer.watching():
+                yield
+        finally:
+            self.checkpointer = None
+
+    def identity(self) -> dict:
+        """Return what distinguishes this run from others, for its checkpoints."""
+        from aldsgd.training.resuming.identity import identity_of
+
+        return identity_of(self.algorithm, self.settings, self.samples, self.local, self.beginning)
+
+    def _progress(self, epoch: int, rows: list[dict], mid_epoch: MidEpoch | None) -> dict:
+        """Return what a checkpoint keeps besides the tensors. JSON can hold it."""
+        on_cpu = self.workers.device.type == "cpu"
+        return {
+            "epoch": epoch,
+            "step": epoch * self.steps + (mid_epoch.position if mid_epoch else 0),
+            "rows": rows,
+            "meters": self.stepper.meter.state(),
+            "seconds": [self.seconds_compute, self.network.seconds, self.seconds_evaluation],
+            "wire_bytes": self.network.total_wire_bytes(),
+            "diverged": self.diverged,
+            "former_defaults": self.former_defaults,
+            "has_unsaved_state": self.has_unsaved_state,
+            "unsound": self.unsound,
+            "cpu_engine": self.workers.engine if on_cpu else None,
+            "cpu_layout": [self.network.size, self.threads] if on_cpu else None,
+            "sources": sorted({*self.earlier_sources, project_digest()}),
+            **self.stepper.progress(),
+            **({"mid_epoch": asdict(mid_epoch)} if mid_epoch else {}),
+        }
+
+    def _restore_progress(self, progress: dict) -> None:
+        """Restore the counters of ``_progress``. Only rank 0 calls this."""
+        self.stepper.meter.restore(progress["meters"])
+        self.seconds_compute, self.network.seconds, self.seconds_evaluation = progress["seconds"]
+        self.spent = sum(progress["seconds"])
+        self.network.wire_bytes, self.stepper.diverged = progress["wire_bytes"], progress["diverged"]
+        self.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
+        self.earlier_sources = [str(digest) for digest in progress.get("sources", ["unknown"])]
+        self.stepper.restore(progress)
+        # Up to version 0.6, checkpoints name no engine. Those runs had the one that every run begins with.
+        engine = str(progress.get("cpu_engine", self.workers.engine))
+        if engine in ENGINES and self.workers.device.type == "cpu":
+            self.preferred_engine = Choice(engine, "the engine of its checkpoint")
+
+    def _files(self) -> Iterator[dict[str, Tensor]]:
+        return map(self.stepper.tensors, range(self.stepper.files))
+
+    def save(self, checkpoints: "Checkpoints", epoch: int, rows: list[dict], mid_epoch: MidEpoch | None = None) -> None:
         """Write a checkpoint after ``epoch`` complete epochs. Every process must call this, and rank 0 writes.
 
         ``mid_epoch`` describes the progress within the next epoch, if it has begun.
         """
-        save_checkpoint(self, checkpoints, epoch, rows, mid_epoch)
+        progress = self._progress(epoch, rows, mid_epoch)
+        checkpoints.of(self.identity).gather_and_save(self.network, progress, self._files())
 
-    def resume(self, checkpoints: Checkpoints) -> tuple[int, list[dict]]:
+    def final_state(self, rows: list[dict]) -> FinalState:
+        """Return the state of the run that has ended with these log rows. Every process must call this."""
+        epochs, workers = self.settings.epochs, range(self.algorithm.n)
+        last = [row["train_loss"] for row in rows if row["epoch"] == epochs and row["worker"] in workers]
+        unevaluated = MidEpoch(self.steps, train_loss=[math.nan if loss is None else loss for loss in last])
+        progress = self._progress(epochs - 1, [row for row in rows if row["epoch"] < epochs], unevaluated)
+        return FinalState.of(progress, self._files(), self.stepper.hosted)
+
+    def resume(self, checkpoints: "Checkpoints") -> tuple[int, list[dict]]:
         """Restore the newest complete checkpoint, and return (epochs done, log rows so far), or (0, []) without one.
 
         If the checkpoint was written during an epoch, the next ``train_epoch`` continues that epoch. Raises ConfigError
         if the checkpoint belongs to another run.
         """
-        return restoring.resume(self, checkpoints)
+        from aldsgd.training.resuming.restoring import load_tensors
 
-    def identity(self) -> dict:
-        """Return what distinguishes this run from others, for its checkpoints."""
-        return identity_of(self)
+        if self._follow_checkpoint(checkpoints.folder):
+            checkpoints.identity = ""
+        snapshot = self.newest_snapshot(checkpoints) if self.network.rank == 0 else None
+        progress = snapshot.state if snapshot else {}
+        epoch = self.network.agree(progress.get("epoch", 0))
+        mid_epoch = self.network.everyone(progress.get("mid_epoch"))[0]
+        self.unfinished = None if mid_epoch is None else MidEpoch(**mid_epoch)
+        if epoch == 0 and mid_epoch is None:
+            return 0, []
+        if self.workers.forgotten:
+            raise ConfigError(f"cannot resume from {checkpoints.folder}: {self._describe_forgotten()}, and start anew")
+        if snapshot:
+            self._restore_progress(progress)
+        optimizers = load_tensors(snapshot, self._files(), self.stepper.hosted, self.network, self.local)
+        step = epoch * self.steps + (0 if mid_epoch is None else mid_epoch["position"])
+        self.stepper.restore_rules(progress | {"step": step}, optimizers)
+        return epoch, progress.get("rows", [])
+
+    def newest_snapshot(self, checkpoints: "Checkpoints") -> "Snapshot | None":
+        """Return the newest complete checkpoint of this run, of any format."""
+        from aldsgd.training.resuming import former_defaults, migrations, restoring
+
+        algorithm, settings, stepper, model = self.algorithm, self.settings, self.stepper, self.workers.modules[0]
+
+        def check(snapshot: "Snapshot") -> None:
+            restoring.check_progress(
+                snapshot, algorithm, settings, self.steps, stepper.meter.state(), stepper.progress()
+            )
+            restoring.check_tensors(snapshot, stepper.tensors_at(snapshot.state), algorithm.n, self.local)
+
+        def compare(old: dict, form: int) -> "Compared":
+            today = self.identity()
+            return migrations.compared_then(old, form, today, algorithm, settings, self.samples, model, self.local)
+
+        former_defaults.accept_unused_settings(checkpoints.of(self.identity), settings)
+        return checkpoints.newest(check, compare)
+
+    def _follow_checkpoint(self, folder: str | Path | None) -> bool:
+        """Adopt the defaults and the sample order of an old checkpoint, and return whether that changed the run."""
+        from aldsgd.training.resuming.former_defaults import data_for_checkpoint, defaults_for_checkpoint
+
+        set_run_seed(self.algorithm, self.settings.seed)
+        algorithm, settings = defaults_for_checkpoint(self.algorithm, self.settings, self.network, folder)
+        if has_changed := algorithm is not self.algorithm or settings is not self.settings:
+            self.algorithm, self.settings, self.former_defaults = algorithm, settings, True
+        data = data_for_checkpoint(self.given_data, algorithm, settings, self.samples, self.network, folder)
+        if data is not None:
+            self._load_samples(data)
+        if has_changed := has_changed or data is not None:
+            self._prepare_steps()
+        return has_changed
+
+    def _describe_forgotten(self) -> str:
+        return (
+            f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes by "
+            "itself; register it as a buffer of the model"
+        )

@@ -3,21 +3,23 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator
-from typing import Any
 
 from torch import optim
 
 from aldsgd.data.arrays import classes_in
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
+from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.options import TrainingOptions
 from aldsgd.training.result import Result
+from aldsgd.training.samples import Samples
+from aldsgd.training.settings import Settings
+from aldsgd.workers.optimizer import LocalRule
 
 
-def check_new_run(trainer: Any) -> None:
+def check_new_run(settings: Settings, local: LocalRule, steps: int) -> None:
     """Raise ConfigError if a custom optimizer or schedule would drop a setting, or get a default that does not fit."""
-    settings, local = trainer.settings, trainer.local
     own = local.own[0]
     kind, groups = type(own.optimizer), own.optimizer.param_groups
     if callable(settings.optimizer):
@@ -31,25 +33,24 @@ def check_new_run(trainer: Any) -> None:
             raise ConfigError(
                 f"weight_decay has no effect, since your {kind.__name__} has its own, {max(decays):g}; set it there"
             )
-    if "schedule_per" not in settings.given and (shortfall := _unfinished_schedule(trainer)):
+    if "schedule_per" not in settings.given and (shortfall := _unfinished_schedule(local, settings.epochs * steps)):
         raise ConfigError(f"{shortfall}, one per epoch; give schedule_per='step', or 'epoch' if that is intended")
 
 
-def _unfinished_schedule(trainer: Any) -> str:
+def _unfinished_schedule(local: LocalRule, total_steps: int) -> str:
     """Say by how much a scheduler is too long, if the run takes at most half of its steps."""
-    schedule = trainer.local.own[0].schedule
+    schedule = local.own[0].schedule
     length = max(getattr(schedule, name, 0) for name in ("total_steps", "T_max", "total_iters"))
-    taken = trainer.settings.epochs * trainer.steps // trainer.local.every
+    taken = total_steps // local.every
     return f"the schedule has {length} steps, and this run takes {taken}" if length >= 2 * taken else ""
 
 
-def passed_over(trainer: Any) -> Iterator[str]:
-    """What to say of settings that a run does not reach."""
-    settings = trainer.settings
+def describe_unreached(settings: Settings, local: LocalRule, steps: int) -> Iterator[str]:
+    """Yield a warning for each setting that a run with so many steps per epoch does not reach."""
     for name, epoch in settings.unreached.items():
         yield f"{name} names epoch {epoch:g}, which a run of {settings.epochs} does not reach"
-    if "schedule_per" in settings.given and (shortfall := _unfinished_schedule(trainer)):
-        yield f"{shortfall}; an epoch has {trainer.steps} mini-batches, since the workers share the samples"
+    if "schedule_per" in settings.given and (shortfall := _unfinished_schedule(local, settings.epochs * steps)):
+        yield f"{shortfall}; an epoch has {steps} mini-batches, since the workers share the samples"
 
 
 def check_task(data: Data, loss: Loss | None) -> None:
@@ -61,15 +62,19 @@ def check_task(data: Data, loss: Loss | None) -> None:
         )
 
 
-def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
-    """What a run that has ended was asked for, and was too short or had no occasion to do; option: how the name of a
-    setting is written."""
-    algorithm, settings = trainer.algorithm, trainer.settings
-    steps = result.final["step"] if result.rows else settings.epochs * trainer.steps
-    distrusted = trainer.stepper.distrust
+def describe_unapplied(
+    result: Result,
+    algorithm: Algorithm,
+    settings: Settings,
+    samples: Samples,
+    had_leaders: bool,
+    option: Callable[[str], str],
+) -> Iterator[str]:
+    """Yield a warning for each setting that a finished run had no occasion to apply. ``option`` spells its name."""
+    steps = result.final["step"] if result.rows else settings.epochs * samples.steps
     if algorithm.n > 1 and not algorithm.meets_nobody and result.rows:
-        kept, sent = trainer.state.x[0], result.final.get("rounds") != 0
-        way, ran = settings.link.seconds(kept.nbytes), result.final.get("virtual_s", math.inf)
+        sent = result.final.get("rounds") != 0
+        way, ran = settings.link.seconds(result.workers.rows[0].nbytes), result.final.get("virtual_s", math.inf)
         if way >= ran and (algorithm.asynchronous or not sent):
             yield (
                 f"no model arrived in {ran:.3g} s, since each takes {way:.3g} s; {option('latency')} is in seconds, "
@@ -77,7 +82,7 @@ def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> 
             )
         elif not sent:
             yield "no model was exchanged, so every worker trained alone; take more epochs, or exchange more often"
-    if settings.batch > (most := max(map(len, trainer.batches.shards))):
+    if settings.batch > (most := max(map(len, samples.batches.shards))):
         twice = f"{option('batch')} {settings.batch} took samples more than once in a step"
         yield f"{twice}, since no worker has more than {most}"
     if settings.fault and settings.fault_from >= steps:
@@ -87,7 +92,7 @@ def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> 
         if deaf := sum(heard[i] <= (few := 2 * settings.trim) for i in range(algorithm.n)):
             nothing = f"{option('defence')} trimmed leaves nothing of {few} neighbours or fewer"
             yield f"{nothing}: {deaf} workers heard nobody"
-    if distrusted is not None and not distrusted.led[:, 2].any():
+    if not had_leaders:
         for name in ("lies", "lead_cap"):
             if getattr(settings, name):
                 yield f"{option(name)} had no effect, since no worker led another"

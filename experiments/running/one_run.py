@@ -14,7 +14,7 @@ from aldsgd.data.shards import steps_per_epoch
 from aldsgd.graphs import parse, worker_count
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
-from aldsgd.network import faulty_network as distrust
+from aldsgd.network import faulty_network
 from aldsgd.network.clocks import ComputeTimes
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
@@ -33,7 +33,6 @@ from aldsgd.training.resuming.checkpointer import before_each_checkpoint
 from aldsgd.training.samples import Samples
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer
-from aldsgd.training.unused_settings import undone
 from aldsgd.workers.flat_models import checked_model
 from aldsgd.workers.model_builders import gets_data_by_position
 from aldsgd.workers.virtual_workers import drawing
@@ -85,7 +84,7 @@ def check(config: RunConfig, execution: Execution) -> None:
     ):
         checked_model(build())
     checked(algorithm)
-    distrust.checked(algorithm, settings)
+    faulty_network.checked(algorithm, settings)
     Samples(algorithm, data, settings)
     if (clock := config.settings().clock) is not None:
         ComputeTimes(clock, config.workers, config.seed, 1, config.compute_seconds)
@@ -170,11 +169,11 @@ def train_run(
             checkpoint_seconds=60 * execution.checkpoint_minutes,
             on_step=progress.after_step,
         )
-        for message in undone(trainer, result, lambda name: f"--{name.replace('_', '-')}"):
+        for message in trainer.describe_unapplied(result, lambda name: f"--{name.replace('_', '-')}"):
             warnings.warn(message, stacklevel=2)
         # Every process takes part in these; rank 0 records them.
         wire_bytes = trainer.network.total_wire_bytes()
-        faults = distrust.report(trainer.stepper.distrust, result.rows, next(iter(trainer.task.metrics)))
+        faults = faulty_network.report(trainer.stepper.faulty_network, result.rows, next(iter(trainer.task.metrics)))
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
         extra |= describe_custom_files(config, inputs_of(config, execution, checkpoints.folder))

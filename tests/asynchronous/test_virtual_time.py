@@ -22,7 +22,6 @@ from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
-from aldsgd.training.unused_settings import undone
 from aldsgd.workers.optimizer import LocalRule
 from baselines.related.async_server import AsynchronousServer
 from experiments.running.configuration import RunConfig
@@ -355,10 +354,10 @@ def test_a_message_that_takes_longer_than_the_run_is_told():
         for link in (dict(latency=5.0), dict(bandwidth=100.0)):
             run = trainer(**changes, **link)
             with warnings.catch_warnings(action="error"):  # not of a momentum that had no step yet either
-                (told,) = undone(run, run.run())
+                (told,) = run.describe_unapplied(run.run())
             assert told.startswith("no model arrived in 0.09 s, since each takes 5")
         run = trainer(**changes)
-        assert not [*undone(run, run.run())]
+        assert not [*run.describe_unapplied(run.run())]
 
 
 def test_rows_stand_once_however_many_hold_them():

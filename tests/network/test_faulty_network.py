@@ -338,7 +338,7 @@ def test_a_run_with_faults_goes_on_from_a_checkpoint_as_if_nothing_had_happened(
     again = trainer()
     again.run(checkpoints=tmp_path / "c", checkpoint_every=1)
     assert torch.equal(whole.state.x, again.state.x) and torch.equal(
-        whole.stepper.distrust.led, again.stepper.distrust.led
+        whole.stepper.faulty_network.led, again.stepper.faulty_network.led
     )
 
 

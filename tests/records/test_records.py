@@ -18,8 +18,8 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import _cell, columns
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.rehearsal import first_steps
 from aldsgd.training.resuming import migrations as identity
-from aldsgd.training.resuming.identity import first_steps
 from aldsgd.training.resuming.migrations import exchanges_hash
 from baselines import dpsgd
 from experiments.running.configuration import from_record

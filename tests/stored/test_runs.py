@@ -35,7 +35,6 @@ from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.tables.headings import shown_label
 from aldsgd.training.resuming import checkpoint
 from aldsgd.training.resuming.checkpoint import Checkpoints
-from aldsgd.training.resuming.restoring import newest_snapshot
 from experiments import convergence, quickstart, run
 from experiments.tools import pack
 from tests.helpers.calling import call
@@ -313,13 +312,13 @@ def test_a_checkpoint_opens_in_a_later_version_under_another_python_and_torch(tm
     printed = nn.BatchNorm1d.extra_repr
     monkeypatch.setattr(nn.BatchNorm1d, "extra_repr", lambda self: re.sub("bias=True, ", "", printed(self)))
     run = own_trainer()
-    assert newest_snapshot(run, Checkpoints(folder, run.identity())).state["epoch"] == 3
+    assert run.newest_snapshot(Checkpoints(folder, run.identity())).state["epoch"] == 3
     for other, said in (
         (own_trainer(c1=0.2), "exchanges"),
         (own_trainer(lambda: own_model().append(nn.ReLU())), "model"),
     ):
         with pytest.raises(ConfigError, match=f"another run .*other {said}"):
-            newest_snapshot(other, Checkpoints(folder, other.identity()))
+            other.newest_snapshot(Checkpoints(folder, other.identity()))
 
 
 @pytest.mark.parametrize(

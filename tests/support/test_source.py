@@ -11,7 +11,6 @@ from aldsgd.records import provenance
 from aldsgd.records.store import RunStore
 from aldsgd.tracking import source, source_digests
 from aldsgd.training import trainer
-from aldsgd.training.resuming import saving
 from aldsgd.training.signals import TimeUp
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
@@ -66,7 +65,7 @@ def test_a_commit_is_not_clean_for_a_run_that_other_code_began(tmp_path, monkeyp
     store, config = RunStore(tmp_path), RunConfig(model="logistic", epochs=2, train_images=64, test_images=16, batch=4)
     monkeypatch.setattr(provenance, "_state_of_loaded_code", lambda: ("abc", True))
     monkeypatch.setattr(one_run, "project_digest", lambda: "same")
-    monkeypatch.setattr(saving, "project_digest", lambda: first_source)
+    monkeypatch.setattr(trainer, "project_digest", lambda: first_source)
 
     def interrupt(*_):
         raise TimeUp

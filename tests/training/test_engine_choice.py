@@ -14,7 +14,6 @@ from aldsgd.engines.faster_layers import onednn_is_faster
 from aldsgd.engines.fused import trial
 from aldsgd.engines.layers import as_sequential
 from aldsgd.graphs import ring
-from aldsgd.training.engine_choice import choose_engine
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import engines, models
 from tests.workers.test_fused import Viewed, needs_compiler
@@ -97,7 +96,7 @@ def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, processor,
 def test_the_length_of_a_run_decides(epochs, engine, monkeypatch):
     monkeypatch.setattr(trial, "run_trial", lambda: None)
     trainer = trainer_for(DPSGD(ring(4)), models.for_data("resnet_small", DATA), DATA, Settings(epochs=epochs))
-    choose_engine(trainer)
+    trainer.choose_engine()
     assert trainer.workers.engine == engine
 
 

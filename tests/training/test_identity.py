@@ -31,6 +31,10 @@ from tests.training.test_training import small_digits
 DATA = small_digits()
 
 
+def shared_by(run):
+    return common_of(run.algorithm, run.settings, run.samples, run.local)
+
+
 def net():
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
 
@@ -123,7 +127,7 @@ def test_a_run_does_not_go_on_from_one_that_only_its_functions_tell_apart(name, 
 
 def test_processes_are_told_which_option_is_another():
     def common(by):
-        return common_of(Trainer(DPSGD(line(2), weights=by), net, DATA, Settings(epochs=2)))
+        return shared_by(Trainer(DPSGD(line(2), weights=by), net, DATA, Settings(epochs=2)))
 
     told = difference(common("metropolis"), common("equal"), ("here", "there"))
     assert told.startswith("method.weights 'metropolis' here, 'equal' there"), told
@@ -143,7 +147,7 @@ class Loud(DPSGD):
 def test_a_method_of_ones_own_may_print_in_one_process_alone(around):
     methods = [around(Loud(loud)) for loud in (True, False)]
     assert method_of(methods[0]) == method_of(methods[1])
-    first, second = (common_of(Trainer(method, net, DATA, Settings(epochs=2))) for method in methods)
+    first, second = (shared_by(Trainer(method, net, DATA, Settings(epochs=2))) for method in methods)
     assert first == second
 
 

@@ -205,7 +205,8 @@ def test_replayed_steps_give_the_rows_of_plain_ones(make, most, monkeypatch):
         settings = Settings(epochs=4, batch=4, lr=0.1, lr_drops=((2, 0.1),), engine="stacked")
         trainer = Trainer(make(), lambda: models.mlp(10), data, settings)
         if replayed:
-            trainer.stepper.graphs = cuda_graphs.StepGraphs(trainer.stepper)
+            trainer.stepper.may_capture = True
+            trainer.stepper.renew_graphs()
         return trainer, trainer.run().rows
 
     (plain, expected), (trainer, rows) = finished(False), finished(True)

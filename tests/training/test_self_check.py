@@ -132,7 +132,7 @@ def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision, asked,
     with warnings.catch_warnings(action="error"):
         trainer, result = trained(precision=precision, engine=asked)
     assert (trainer.workers.engine, trainer.stepper.captured) == (engine, True)
-    with patch.object(stepper.Steps, "checked", True), patch.object(cuda_graphs, "CHECKED_REPLAYS", 0):
+    with patch.object(stepper.Steps, "has_checked_engine", True), patch.object(cuda_graphs, "CHECKED_REPLAYS", 0):
         assert torch.equal(numbers(trainer, result), numbers(*trained(precision=precision, engine=asked)))
 
 

@@ -21,7 +21,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.training.unused_settings import undone
 from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers, initial_model
 from baselines.allreduce import AllReduce
@@ -238,7 +237,7 @@ def test_workers_that_never_meet_are_said_unless_they_are_to_train_alone():
 
     for method, said in ((Single(2), []), (Single(2).in_virtual_time(), []), (Seldom(2), ["no model was exchanged"])):
         trainer = Trainer(method, digits_mlp, load("digits").subset(32, 16), Settings(epochs=1, batch=8))
-        assert [text.partition(",")[0] for text in undone(trainer, trainer.run())] == said
+        assert [text.partition(",")[0] for text in trainer.describe_unapplied(trainer.run())] == said
 
 
 @pytest.mark.filterwarnings("ignore:.*sent values that are not finite")

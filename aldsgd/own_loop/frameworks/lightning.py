@@ -5,6 +5,7 @@ from functools import partial
 from typing import Any
 
 from lightning.fabric.utilities.cloud_io import get_filesystem
+from lightning.pytorch import Trainer
 from lightning.pytorch.plugins.precision import Precision
 from lightning.pytorch.strategies import DDPStrategy
 from lightning.pytorch.trainer.states import TrainerFn
@@ -31,7 +32,7 @@ class GossipStrategy(DDPStrategy):
         self.algorithm = algorithm
         self.removed: list[str] = []  # by rank 0, since then
 
-    def setup(self, trainer: Any) -> None:
+    def setup(self, trainer: Trainer) -> None:
         if trainer.state.fn == TrainerFn.FITTING and self._layer_sync:
             self.model = self._layer_sync.apply(self.model)
         super(DDPStrategy, self).setup(trainer)  # whose own would give all workers the model of rank 0 for a test
@@ -39,7 +40,7 @@ class GossipStrategy(DDPStrategy):
     def _setup_model(self, model: nn.Module) -> nn.Module:
         return model  # without the wrapper that averages gradients
 
-    def setup_optimizers(self, trainer: Any) -> None:
+    def setup_optimizers(self, trainer: Trainer) -> None:
         super().setup_optimizers(trainer)
         self.optimizers = [ToldOptimizer(each, self.lightning_module, self.algorithm) for each in self.optimizers]
 

@@ -295,7 +295,7 @@ class Checkpoints:
 
 
 def _state_of_first_format(state: dict) -> dict:
-    """Convert the progress of format 1 to that of ``saving.progress_of``."""
+    """Convert the progress of format 1 to that of the present format."""
     meters = dict(state["meters"])
     seconds = [state["seconds_compute"], meters.pop("seconds"), state["seconds_evaluation"]]
     same = {name: state[name] for name in ("epoch", "step", "rows", "wire_bytes")}

@@ -5,15 +5,13 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from functools import partial
-from typing import Any, NoReturn
+from typing import NoReturn
 
 import torch
 
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support import attempt
-from aldsgd.training.resuming.checkpoint import Checkpoints
-from aldsgd.training.resuming.mid_epoch import MidEpoch
-from aldsgd.training.resuming.saving import describe_position
+from aldsgd.training.resuming.mid_epoch import Abandoned, MidEpoch
 from aldsgd.training.signals import TimeUp, deferred_signals, raise_stop
 
 #: What a process wants, in order of urgency. A signal is SIGNAL plus its number.
@@ -35,29 +33,32 @@ def before_each_checkpoint(action: Callable[[], None]) -> Iterator[None]:
         _BEFORE_SAVING.reset(token)
 
 
-class Abandoned(BaseException):
-    """An evaluation was abandoned because the run has to stop."""
-
-
 class Checkpointer:
-    """Writes the checkpoints of one call of ``Trainer.run``. All processes must make the same calls.
+    """Times the checkpoints of one call of ``Trainer.run``. All processes must make the same calls.
 
     Args:
-        trainer: The run.
-        store: Where the checkpoints go.
-        rows: The run's log, to which the training loop appends.
+        write: Writes a checkpoint after so many complete epochs, and returns its position in words.
+        resumed: The position from which the run resumes, in the same words.
+        has_steps: Whether the first epoch has steps left. It has none if only its evaluation was interrupted.
         every: The number of epochs between regular checkpoints.
         seconds: The longest time between two checkpoints; 0 for no limit.
         deadline: The reading of ``time.perf_counter`` at which to stop; None for no limit.
     """
 
     def __init__(
-        self, trainer: Any, store: Checkpoints, rows: list[dict], *, every: int, seconds: float, deadline: float | None
+        self,
+        network: LocalNetwork,
+        write: Callable[[int, MidEpoch | None], str],
+        resumed: str,
+        has_steps: bool,
+        every: int,
+        seconds: float,
+        deadline: float | None,
     ) -> None:
-        self.trainer, self.network, self.store, self.rows = trainer, trainer.network, store, rows
+        self.network, self.write, self.resumed = network, write, resumed
         self.every, self.seconds = every, seconds or math.inf
         self.deadline = math.inf if deadline is None else deadline
-        self._decision, self._has_trained = CONTINUE, False
+        self._decision, self._has_trained = CONTINUE, has_steps
         self._saved_at = self._voted_at = time.perf_counter()
         self._interval = self._countdown = 1
 
@@ -68,24 +69,15 @@ class Checkpointer:
             self._vote()
             if self._decision >= TIME_UP:
                 self._stop()
-            self.trainer.checkpointer = self
-            try:
-                yield
-            finally:
-                self.trainer.checkpointer = self.trainer.stepper.between_steps = None
+            yield
 
-    def before_epoch(self, epoch: int, *, has_steps: bool) -> None:
-        """Watch the steps of an epoch. It has none left if the run was interrupted during its evaluation."""
-        self._has_trained = has_steps
-        self.trainer.stepper.between_steps = partial(self._between_steps, epoch)
-
-    def _between_steps(self, epoch: int, position: int) -> None:
-        if self._is_time_to_vote() and self._vote():
-            with self.trainer.untimed():
-                self.save(epoch, MidEpoch.between_steps(position, self.trainer.passes, self.network))
+    def is_due(self) -> bool:
+        """Return whether to ``save`` between these two steps."""
+        return self._is_time_to_vote() and self._vote()
 
     def after_epoch(self, complete_epochs: int) -> None:
         """Write a checkpoint if one is due."""
+        self._has_trained = True
         if self._vote() or complete_epochs % self.every == 0:
             self.save(complete_epochs)
 
@@ -111,12 +103,9 @@ class Checkpointer:
 
     def save(self, complete_epochs: int, mid_epoch: MidEpoch | None = None) -> None:
         """Write a checkpoint, and then stop the run if the processes have voted to."""
-        self.trainer.warn_of_unsaved_state()
         if self.network.rank == 0:
             _BEFORE_SAVING.get()()
-        self.trainer.save(self.store, complete_epochs, self.rows, mid_epoch)
-        position = describe_position(self.trainer.settings.epochs, complete_epochs, mid_epoch)
-        if position != self.trainer.resumed:
+        if (position := self.write(complete_epochs, mid_epoch)) != self.resumed:
             attempt.record_progress()
         self._saved_at = time.perf_counter()
         if self._decision >= TIME_UP:

@@ -4,16 +4,16 @@ It is kept as a checkpoint from just before the last evaluation. The longer run 
 other, or not at all, so that even its log equals that of an uninterrupted run.
 """
 
-import math
-from dataclasses import asdict, dataclass
-from typing import Any, Self
+from collections.abc import Container, Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Self
 
 from torch import Tensor
 
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.training.resuming.checkpoint import Checkpoints
-from aldsgd.training.resuming.mid_epoch import MidEpoch
-from aldsgd.training.resuming.saving import progress_of
+
+if TYPE_CHECKING:
+    from aldsgd.training.resuming.checkpoint import Checkpoints
 
 
 @dataclass(frozen=True)
@@ -29,19 +29,11 @@ class FinalState:
     tensors: list[dict[str, Tensor]]
 
     @classmethod
-    def of(cls, trainer: Any, rows: list[dict]) -> Self:
-        """Take the state of a ``Trainer`` whose ``run`` has returned these rows. Every process must call this."""
-        epochs, stepper = trainer.settings.epochs, trainer.stepper
-        workers = range(trainer.algorithm.n)
-        last = [row["train_loss"] for row in rows if row["epoch"] == epochs and row["worker"] in workers]
-        unevaluated = MidEpoch(trainer.steps, train_loss=[math.nan if loss is None else loss for loss in last])
-        progress = progress_of(trainer, epochs - 1, [row for row in rows if row["epoch"] < epochs])
-        progress |= {"step": epochs * trainer.steps, "mid_epoch": asdict(unevaluated)}
-        hosted = {i: _on_cpu(stepper.tensors(i)) for i in stepper.hosted}
-        tensors = [hosted.get(i) or _shapes_only(stepper.tensors(i)) for i in range(stepper.files)]
-        return cls(progress, tensors)
+    def of(cls, progress: dict[str, Any], files: Iterable[dict[str, Tensor]], hosted: Container[int]) -> Self:
+        """Take the progress and the tensors of each file of a checkpoint, of which this process holds ``hosted``."""
+        return cls(progress, [_on_cpu(own) if i in hosted else _shapes_only(own) for i, own in enumerate(files)])
 
-    def save(self, checkpoints: Checkpoints, network: LocalNetwork) -> None:
+    def save(self, checkpoints: "Checkpoints", network: LocalNetwork) -> None:
         """Write it as a checkpoint. Every process must call this, and rank 0 writes."""
         checkpoints.gather_and_save(network, self.progress, self.tensors)
 

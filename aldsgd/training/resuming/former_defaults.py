@@ -5,6 +5,7 @@ the learning rate and the weight decay of SGD. Up to version 0.5, a public data 
 """
 
 import json
+import warnings
 from contextlib import suppress
 from copy import copy, deepcopy
 from pathlib import Path
@@ -13,6 +14,7 @@ from typing import Any
 from aldsgd.data.datasets import Data, content_hash, in_file_order
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.defaults import set_run_seed, with_default_weights
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.paths import user_path
 from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from aldsgd.training.resuming.checkpoint import Checkpoints
@@ -33,24 +35,22 @@ def newest_record(folder: str | Path | None) -> tuple[int, dict[str, Any], dict[
     return 0, {}, {}
 
 
-def adopt_former_defaults(trainer: Any, folder: str | Path | None) -> bool:
-    """Give a trainer the former defaults if the checkpoint in ``folder`` has them, and return whether that changed it.
+def defaults_for_checkpoint(
+    algorithm: Algorithm, settings: Settings, network: LocalNetwork, folder: str | Path | None
+) -> tuple[Algorithm, Settings]:
+    """Return copies with the former defaults if the checkpoint in ``folder`` needs them, and else the same objects.
 
     Every process must call this; the checkpoint of rank 0 decides. What the user has chosen stays as it is.
     """
-    _, state, identity = newest_record(folder if trainer.network.rank == 0 else None)
-    if not trainer.network.agree(int(bool(state) and state.get("former_defaults", True))):
-        return False
-    algorithm, settings = _with_former_defaults(trainer.algorithm), trainer.settings
+    _, state, identity = newest_record(folder if network.rank == 0 else None)
+    if not network.agree(int(bool(state) and state.get("former_defaults", True))):
+        return algorithm, settings
     for name, value in OPTIMIZER_DEFAULTS["sgd"].items():
-        had_default = trainer.network.agree(int(identity.get(name) == value))
+        had_default = network.agree(int(identity.get(name) == value))
         if had_default and name not in settings.given and getattr(settings, name) != value:
             settings = copy(settings)
             vars(settings)[name] = value  # dataclasses.replace would count it as given
-    if algorithm is trainer.algorithm and settings is trainer.settings:
-        return False
-    trainer.algorithm, trainer.settings, trainer.former_defaults = algorithm, settings, True
-    return True
+    return _with_former_defaults(algorithm), settings
 
 
 def checkpoint_data_hash(folder: str | Path | None) -> str | None:
@@ -59,19 +59,32 @@ def checkpoint_data_hash(folder: str | Path | None) -> str | None:
     return _FIRST_FORMAT if form == 1 else identity.get("data")
 
 
-def data_for_checkpoint(trainer: Any, data: Data, folder: str | Path | None) -> Data | None:
+def data_for_checkpoint(
+    data: Data,
+    algorithm: Algorithm,
+    settings: Settings,
+    samples: Samples,
+    network: LocalNetwork,
+    folder: str | Path | None,
+) -> Data | None:
     """Return ``data`` in the order of its files if the checkpoint in ``folder`` needs that, else None.
 
     Every process must call this; the checkpoint of rank 0 decides.
     """
     earlier = None
-    if trainer.network.rank == 0 and data.origin and data.origin.reordered:
+    if network.rank == 0 and data.origin and data.origin.reordered:
         stored = checkpoint_data_hash(folder)
-        if stored is not None and stored != content_hash(trainer.data) and (candidate := in_file_order(data)):
-            trained_on = Samples(trainer.algorithm, candidate, trainer.settings).data  # with faulty workers' labels
+        if stored is not None and stored != content_hash(samples.data) and (candidate := in_file_order(data)):
+            trained_on = Samples(algorithm, candidate, settings).data  # with faulty workers' labels
             earlier = candidate if stored in (_FIRST_FORMAT, content_hash(trained_on)) else None
-    if not trainer.network.agree(int(earlier is not None)):
+    if not network.agree(int(earlier is not None)):
         return None
+    if network.rank == 0:
+        warnings.warn(
+            f"the checkpoint in {folder} was trained on {data.name} in the order of the files, so this run resumes "
+            "in that order",
+            stacklevel=4,
+        )
     return earlier or in_file_order(data)
 
 

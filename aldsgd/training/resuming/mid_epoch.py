@@ -17,6 +17,10 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.training.gradients import SUMS, Passes
 
 
+class Abandoned(BaseException):
+    """An evaluation was abandoned because the run has to stop."""
+
+
 @dataclass
 class MidEpoch:
     """The state of an unfinished epoch; JSON can hold all fields.
@@ -67,6 +71,14 @@ class MidEpoch:
         # What a method draws depends on the rank anyway. A rank that did not exist keeps its freshly seeded generators.
         if network.rank < len(self.generators):
             restore_generators(self.generators[network.rank], network.device)
+
+
+def describe_position(epochs: int, epoch: int, mid_epoch: MidEpoch | None = None) -> str:
+    """Return in words how far a run of ``epochs`` is that has completed ``epoch`` and maybe a part of the next."""
+    if mid_epoch is None:
+        return f"after epoch {epoch} of {epochs}"
+    part = f"after step {mid_epoch.position}" if mid_epoch.train_loss is None else "before the evaluation"
+    return f"{part} of epoch {epoch + 1} of {epochs}"
 
 
 def generator_states(device: torch.device) -> dict[str, Any]:

@@ -4,22 +4,27 @@ They knew functions by their names and by hashes of their code, of which nothing
 """
 
 import json
+import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import fields
 from functools import partial
 from typing import Any
 
+import torch
 from torch import Tensor, nn
 
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.step import Step
-from aldsgd.network.clocks import Clock
+from aldsgd.network.clocks import Clock, SynchronousClock
 from aldsgd.support.as_python import DIGITS, digest, plain, python
-from aldsgd.training.resuming.identity import ADDRESS, ELSEWHERE, FIRST, LONGEST
+from aldsgd.training.rehearsal import FIRST
+from aldsgd.training.resuming.checkpoint import Compared
+from aldsgd.training.resuming.identity import ADDRESS, ELSEWHERE, LONGEST
+from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings, several
-from aldsgd.workers.optimizer import OPTIMIZERS
+from aldsgd.workers.optimizer import OPTIMIZERS, LocalRule
 
 #: Of a normalisation, what some releases of torch print and others do not.
 BIAS = re.compile(r"(affine=\w+)(?:, bias=\w+)?")
@@ -33,16 +38,28 @@ RENAMED = {"AnnealedConsensus": "AdaptiveConsensus"}
 CODE = "code of "
 
 
-def compared_then(there: dict, form: int, trainer: Any) -> tuple[dict, dict, list[str]]:
-    """``there``, the identity in a checkpoint of an old format, and this run in the same words; and names of what these
-    do not prove to be the same."""
-    today = trainer.identity()
+def compared_then(
+    there: dict,
+    form: int,
+    today: dict,
+    algorithm: Algorithm,
+    settings: Settings,
+    samples: Samples,
+    model: nn.Module,
+    local: LocalRule,
+) -> Compared:
+    """Compare the identity ``there`` of an old format with the run whose identity is ``today``."""
+    parts = {entry.name: getattr(settings, entry.name) for entry in fields(Settings)}
+    parts |= {"method": algorithm, "model": model, "loss": samples.task.loss}
     here = {name: today[name] for name in ("workers", "parameters", "data", "shards")}
-    here["normalisation"] = [None if v is None else v.tolist() for v in (trainer.data.mean, trainer.data.std)]
-    here["exchanges"] = exchanges_hash(trainer.algorithm, trainer.steps)
+    here["normalisation"] = [None if v is None else v.tolist() for v in (samples.data.mean, samples.data.std)]
+    here["exchanges"] = exchanges_hash(algorithm, samples.steps)
     there["method"] = RENAMED.get(there["method"], there["method"])
-    there, here, unproven = (second if form == 2 else third)(there, here, today, trainer)
-    for name, then, now in corrected(trainer.algorithm, form, trainer.settings.epochs * trainer.steps):
+    if form == 2:
+        there, here, unproven = second(there, here, today, parts, local, is_table=bool(samples.data.table))
+    else:
+        there, here, unproven = third(there, here, today, parts)
+    for name, then, now in corrected(algorithm, form, settings.epochs * samples.steps):
         there[name], here[name] = then, now
     return there, here, unproven
 
@@ -62,14 +79,14 @@ def corrected(method: Any, form: int, steps: int) -> Iterator[tuple[str, str, st
         yield "merge", "before the method inside has ended its step", "after that"
 
 
-def second(there: dict, here: dict, today: dict, trainer: Any) -> tuple[dict, dict, list[str]]:
+def second(there: dict, here: dict, today: dict, parts: dict, local: LocalRule, *, is_table: bool) -> Compared:
     """Format 2 knew a model by what torch prints of it."""
-    here |= {"method": type(trainer.algorithm).__name__, "loss": described(trainer.task.loss)}
+    here |= {"method": type(parts["method"]).__name__, "loss": described(parts["loss"])}
     for entry in fields(Settings):
         # What a checkpoint does not name had its default, or came later.
         if entry.name in there or entry.name not in (*ELSEWHERE, *today["defaults"]):
-            here[entry.name] = described(getattr(trainer.settings, entry.name), there.get(entry.name))
-    printed = repr(trainer.workers.modules[0])
+            here[entry.name] = described(parts[entry.name], there.get(entry.name))
+    printed = repr(parts["model"])
     alike = {digest(text) for text in (printed, BIAS.sub(r"\1", printed), BIAS.sub(r"\1, bias=True", printed))}
     here["model"] = there["model"] if there.get("model") in alike else digest(printed)
     known = there.pop("contents", {})
@@ -77,25 +94,21 @@ def second(there: dict, here: dict, today: dict, trainer: Any) -> tuple[dict, di
     if str(there.get("optimizer")) in classes:  # given as a class, which was no name of ours once
         there["optimizer"] = classes[there["optimizer"]]
         there["weight_decay"] = here["weight_decay"]
-    own = any(group.get("weight_decay") for each in trainer.local.own for group in each.optimizer.param_groups)
-    if callable(trainer.settings.optimizer) and not own:  # it had this one then, and ends as it began
-        trainer.local.decay = there["weight_decay"]
-    for name, number in numbers(trainer.algorithm):
+    own = any(group.get("weight_decay") for each in local.own for group in each.optimizer.param_groups)
+    if callable(parts["optimizer"]) and not own:  # it had this one then, and ends as it began
+        local.decay = there["weight_decay"]
+    for name, number in numbers(parts["method"]):
         if name in known:
             there[name], here[name] = known[name], digest(repr(number))
     there = {name: ADDRESS.sub("", value) if isinstance(value, str) else value for name, value in there.items()}
-    parts = {name: getattr(trainer.settings, name) for name in ("optimizer", "schedule")}
-    parts |= {"loss": trainer.task.loss, "method": trainer.algorithm, "model": trainer.workers.modules[0]}
-    unproven = [name for name, part in parts.items() if of_the_user(part)]
-    if trainer.data.table and not known:  # the first version that read tables rounded their inputs otherwise
+    unproven = [name for name in ("optimizer", "schedule", "loss", "method", "model") if of_the_user(parts[name])]
+    if is_table and not known:  # the first version that read tables rounded their inputs otherwise
         here["data"], unproven = there["data"], ["data", *unproven]
     return there, here, sorted(unproven)
 
 
-def third(there: dict, here: dict, today: dict, trainer: Any) -> tuple[dict, dict, list[str]]:
+def third(there: dict, here: dict, today: dict, parts: dict) -> Compared:
     """Format 3 listed what settings, method, model and loss were made of, by where it lay."""
-    parts = {entry.name: getattr(trainer.settings, entry.name) for entry in fields(Settings)}
-    parts |= {"method": trainer.algorithm, "model": trainer.workers.modules[0], "loss": trainer.task.loss}
     code = [name for name in there if name.startswith(CODE)]
     usual = {*there.pop("defaults"), *today["defaults"]}
     there = {name: value for name, value in there.items() if name not in code}
@@ -162,37 +175,35 @@ def numbers(method: Algorithm, name: str = "method") -> Iterator[tuple[str, Any]
             yield f"{name}.{key}", plain(value)
 
 
-def completed(snapshot: Any, i: int, trainer: Any) -> dict[str, Tensor]:
-    """What a checkpoint of any format holds of a worker or a centre, by today's names. In format 2 an optimizer of the
-    user's kept a row for the whole model where it now keeps each tensor's part, with its options."""
-    kept = came_later(i, trainer) | snapshot.worker(i)
-    if not (snapshot.format == 2 and trainer.local.whole):
-        return kept
-    found, shapes = {}, trainer.state.shapes
-    for name, value in trainer.stepper.tensors(i).items():
-        row = kept.get("optimizer." + name.rpartition(".")[2])
-        if name.startswith("optimizer.state.") and name not in kept and row is not None:
+def split_optimizer_rows(
+    saved: dict[str, Tensor], expected: dict[str, Tensor], shapes: Sequence[torch.Size]
+) -> dict[str, Tensor]:
+    """Convert a worker of format 2, where a custom optimizer kept rows, to one with a part for each of ``shapes``."""
+    found, sizes = {}, [math.prod(shape) for shape in shapes]
+    for name, value in expected.items():
+        row = saved.get("optimizer." + name.rpartition(".")[2])
+        if name.startswith("optimizer.state.") and name not in saved and row is not None:
             k = int(name.split(".")[2])
-            found[name] = row.split(trainer.state.sizes)[k].view(shapes[k]) if row.ndim else row.to(value.dtype)
+            found[name] = row.split(sizes)[k].view(shapes[k]) if row.ndim else row.to(value.dtype)
         else:
-            found[name] = kept.get(name, value) if name.startswith("optimizer.param_groups.") else kept[name]
+            found[name] = saved.get(name, value) if name.startswith("optimizer.param_groups.") else saved[name]
     return found
 
 
-def came_later(i: int, trainer: Any) -> dict[str, Tensor]:
+def came_later(tensors: dict[str, Tensor], *, is_centre: bool) -> dict[str, Tensor]:
     """What older checkpoints may lack: parameters that a model moves by itself, and the optimizer of a server."""
-    served, tensors = "optimizer." if i >= trainer.algorithm.n else (), trainer.stepper.tensors(i)
+    served = "optimizer." if is_centre else ()
     return {k: value for k, value in tensors.items() if isinstance(value, nn.Parameter) or k.startswith(served)}
 
 
-def recount(progress: dict, stepper: Any) -> None:
+def recount(progress: Mapping, algorithm: Algorithm, clock: SynchronousClock) -> None:
     """Add the bytes of lost messages that were sent again, which format 2 did not count: the clock is run anew."""
     kept = progress.get("virtual", {}).get("clock", {})
     if kept.get("lost") and "repeated" not in kept:
         repeated = [0.0]
         for t in range(progress["virtual"]["steps"]):
-            stepper.clock.now = stepper.clock.after(stepper.algorithm.step(t))
-            repeated.append(stepper.clock.now.repeated)
+            clock.now = clock.after(algorithm.step(t))
+            repeated.append(clock.now.repeated)
         kept["repeated"] = repeated[-1]
         for row in progress["rows"]:
             if row["worker"] is None:

@@ -23,8 +23,9 @@ from aldsgd.support.as_python import digest, plain
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
 from aldsgd.training.gradients import batch_of
+from aldsgd.training.rehearsal import FIRST, first_steps, rehearse
 from aldsgd.training.resuming.checkpoint import close
-from aldsgd.training.resuming.identity import ADDRESS, FIRST, first_steps, rehearse
+from aldsgd.training.resuming.identity import ADDRESS
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers.flat_models import trainable
 from aldsgd.workers.virtual_workers import drawing, initial_model

@@ -16,7 +16,6 @@ from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import leader_mixer
 from aldsgd.theory.spectra import disagreement_basis, disagreement_part
 from aldsgd.theory.trajectories import leaders_at
-from aldsgd.training.engine_choice import choose_engine
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
@@ -68,7 +67,7 @@ def observe(
     build = partial(models.build, "mlp", data.outputs, data.shape)
     watched = Watched(8)
     trainer = Trainer(algorithm, build, data, Settings(epochs=epochs, lr=0.1, seed=seed), network=watched)
-    choose_engine(trainer)  # its self-check computes gradients that belong to no step
+    trainer.choose_engine()  # its self-check computes gradients that belong to no step
     seen, compute = [], trainer.workers.compute_gradients
 
     def measured(inputs, targets, step, which=None):

@@ -1,4 +1,4 @@
-"""What keeps a run from being repeated: a method that remembers, or draws, what nobody can give it again."""
+"""Watch the user's code during a run. A method that keeps values outside its state cannot be repeated or resumed."""
 
 import pickle
 import random
@@ -11,12 +11,13 @@ import numpy as np
 import torch
 
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.checks import GIVEN
+from aldsgd.method.checks import GIVEN, checked
 from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import module_state
 from aldsgd.tracking.used_variables import used_in_run
-from aldsgd.training.resuming.identity import FIRST, rehearse
+from aldsgd.tracking.values import RunConstants
+from aldsgd.training.rehearsal import FIRST, rehearse
 from aldsgd.training.settings import Settings
 
 #: What a state holds for itself, in a loop of one's own.
@@ -85,20 +86,30 @@ def _warn_of_variables(names: list[str]) -> None:
     )
 
 
-class ModuleVariables:
-    """The variables of the user's modules that a method names, as they are before a run.
+def checked_without_trace(method: Algorithm) -> Algorithm:
+    """Return ``checked(method)``, and undo what its calls of ``step`` do to the variables of the user's modules."""
+    with module_state.preserved(method):
+        return checked(method)
 
-    Leaving the block restores them if they would change the next run. A list that only logs stays for the program.
+
+class CodeWatch:
+    """Watches the attributes of a method, and the variables of the user's modules that it names, within a block.
+
+    Leaving the block restores the variables if they would change the next run. A list that only logs stays for the
+    program. Variables that the block has changed are dropped from ``constants``.
     """
 
-    def __init__(self, method: Algorithm) -> None:
-        self.method, self.used = method, used_in_run(method)
-        self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
+    def __init__(self, method: Algorithm, constants: RunConstants | None = None) -> None:
+        self.method, self.constants = method, constants
 
     def __enter__(self) -> Self:
+        self.first_attributes, self.used = attributes(self.method), used_in_run(self.method)
+        self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        if error is None and self.constants is not None:
+            self.constants.drop_changed()
         if self._change_next_run():
             self.first.restore()
 
@@ -125,8 +136,10 @@ class ModuleVariables:
         finally:
             present.restore()
 
-    def warn_of_changed(self) -> bool:
-        """Warn if the run has changed them in a way that the method depends on, and return whether it has."""
+    def warn_of_unsaved_state(self, state: SimpleNamespace) -> bool:
+        """Warn if the method has changed values that no checkpoint holds, and return whether it has."""
+        if warn_of_changed(self.method, self.first_attributes, state):
+            return True
         if matters := self._change_next_run():
             changed = [name for name, value in self._values().items() if value != self.first_values.get(name)]
             _warn_of_variables(changed or [f"a variable beside {type(self.method).__name__}"])
