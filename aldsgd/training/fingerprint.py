@@ -15,7 +15,8 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from aldsgd.data.tasks import Loss, task_of
+from aldsgd.data.datasets import Data
+from aldsgd.data.tasks import Loss, Task, task_of
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.support.as_python import digest, plain
 from aldsgd.tracking import source
@@ -24,32 +25,50 @@ from aldsgd.tracking.syntax import syntax_hash
 from aldsgd.tracking.used_variables import used_by
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.resuming.identity import ADDRESS
-from aldsgd.workers.virtual_workers import drawing
+from aldsgd.training.samples import Samples
+from aldsgd.training.settings import Settings
+from aldsgd.workers.optimizer import LocalRule
+from aldsgd.workers.virtual_workers import Workers, drawing
 
 
-def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[str, str]:
-    """Return a hash for each part of a run that is not built in, such as "model" or "loss"."""
-    settings, found = trainer.settings, dict[str, Any]()
+def fingerprint_of(
+    method: Algorithm,
+    settings: Settings,
+    samples: Samples,
+    workers: Workers,
+    local: LocalRule,
+    constants: str,
+    *,
+    with_model: bool,
+    with_split: bool,
+) -> dict[str, str]:
+    """Return a hash for each part of a run that is not built in, such as "model" or "loss".
+
+    ``constants`` is the hash of the constants that the user's code reads.
+    """
+    data, task, found = samples.data, samples.task, dict[str, Any]()
     if with_model:
-        model = trainer.workers.modules[0]
+        model = workers.modules[0]
         shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
-        found["model"] = ADDRESS.sub("", repr(model)), shapes, _outputs_of_fixed_weights(model, trainer)
-    if (loss := _loss_of_pattern(trainer.task.loss, trainer)) != _loss_of_pattern(task_of(trainer.data).loss, trainer):
+        # A model with forgotten values holds numbers of this seed that are no weights.
+        outputs = [] if workers.forgotten else _outputs_of_fixed_weights(model, data)
+        found["model"] = ADDRESS.sub("", repr(model)), shapes, outputs
+    if (loss := _loss_of_pattern(task.loss, data, task)) != _loss_of_pattern(task_of(data).loss, data, task):
         found["loss"] = loss
-    if code := _code_of(trainer.history.first, trainer.data.name):
+    if code := _code_of(method, data.name):
         found["method"] = code
-    if constants := trainer.constants.hash():
+    if constants:
         found["constants"] = constants
     if callable(settings.optimizer):
-        optimizer = trainer.local.own[0].optimizer
+        optimizer = local.own[0].optimizer
         groups = [{**group, "params": None, "foreach": None, "fused": None} for group in optimizer.param_groups]
         # Options that are switched off are left out, since each version of torch adds some.
         options = [sorted((name, known) for name in group if (known := plain(group[name]))) for group in groups]
         found["optimizer"] = type(optimizer).__name__, options
     if callable(settings.schedule):
-        found["schedule"] = plain(trainer.local.rehearse(settings.epochs * trainer.steps))
+        found["schedule"] = plain(local.rehearse(settings.epochs * samples.steps))
     if with_split and not isinstance(settings.split, str):
-        found["split"] = [shard.tolist() for shard in trainer.batches.shards]
+        found["split"] = [shard.tolist() for shard in samples.batches.shards]
     return {part: digest(repr(value)) for part, value in found.items()}
 
 
@@ -57,29 +76,27 @@ def _rounded(value: Tensor) -> float:
     return round(value.double().asinh().item(), 4) + 0.0
 
 
-def _outputs_of_fixed_weights(trained: nn.Module, trainer: Any) -> list[float]:
+def _outputs_of_fixed_weights(trained: nn.Module, data: Data) -> list[float]:
     """Return a number for each mode of the model. They show what ``forward`` does between the layers."""
     found: list[float] = []
-    if trainer.workers.forgotten:  # the model holds values of this seed that are no weights
-        return found
     with suppress(Exception), warnings.catch_warnings(action="ignore"), torch.no_grad(), drawing("test", 0):
         model = deepcopy(trained).cpu().double()
         for tensor in model.parameters():
             tensor.uniform_(-1, 1).div_(math.sqrt(math.prod(tensor.shape[1:])))
         for buffer in model.buffers():
             buffer.uniform_(0.5, 1) if buffer.is_floating_point() else buffer.zero_()
-        index = torch.arange(min(4, len(trainer.data.train_inputs)), device=trainer.data.train_inputs.device)
-        inputs = batch_of(trainer.data, torch.float64, index[None])[0][0].cpu()
+        index = torch.arange(min(4, len(data.train_inputs)), device=data.train_inputs.device)
+        inputs = batch_of(data, torch.float64, index[None])[0][0].cpu()
         for is_training in (False, True):
             outputs = model.train(is_training)(inputs.clone())
             found.append(_rounded((outputs * torch.rand_like(outputs)).sum()))
     return found
 
 
-def _loss_of_pattern(loss: Loss, trainer: Any) -> Any:
+def _loss_of_pattern(loss: Loss, data: Data, task: Task) -> Any:
     """Return the loss of fixed outputs, or its name if it rejects them."""
-    targets = trainer.data.train_targets[:32].clone()
-    shape = (*targets.shape, trainer.data.outputs) if trainer.task.classes else targets.shape
+    targets = data.train_targets[:32].clone()
+    shape = (*targets.shape, data.outputs) if task.classes else targets.shape
     outputs = torch.arange(float(math.prod(shape)), device=targets.device).sin().view(shape) * 0.45 + 0.5
     with suppress(Exception), torch.no_grad(), drawing("test", 0):
         return _rounded(deepcopy(loss)(outputs, targets))

@@ -10,7 +10,7 @@ import torch
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.datasets import content_hash
 from aldsgd.method.algorithm import Algorithm, nested
-from aldsgd.method.changes import named_arguments
+from aldsgd.method.changes import MethodHistory, named_arguments
 from aldsgd.records.keys import key, stem, without_folders
 from aldsgd.records.merging import fingerprint_difference
 from aldsgd.records.provenance import environment
@@ -19,65 +19,73 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines_of
 from aldsgd.support.as_python import plain
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.fingerprint import fingerprint_of
 from aldsgd.training.options import TrainingOptions
 from aldsgd.training.resuming.identity import options_of
+from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
+from aldsgd.workers.virtual_workers import Workers
 
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
 
 
-def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str | None) -> Run:
+def as_run(
+    rows: Sequence[dict],
+    history: MethodHistory,
+    settings: Settings,
+    samples: Samples,
+    workers: Workers,
+    fingerprint: dict[str, str],
+    *,
+    name: str | None,
+    model: str | None,
+    diverged: int | None,
+) -> Run:
     """Return a finished run in the form in which a results folder stores it.
 
     Args:
-        trainer: The ``Trainer`` that has finished.
-        rows: Its log.
+        rows: The log.
+        fingerprint: The hashes of the user's code, from ``fingerprint_of``.
         name: The label in tables; by default the class of the method.
         model: The name of a built-in model, if it is one.
     """
-    is_named, method = name is not None, trainer.history.first
+    method = history.first
     name = type(method).__name__ if name is None else name
     if not isinstance(name, str) or not name.strip():
         raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
-    data, workers = content_hash(trainer.data), trainer.workers
+    data = content_hash(samples.data)
     config = {
-        "dataset": trainer.data.name,
-        **({} if trainer.data.name in DATASETS else {"data_content": data}),
+        "dataset": samples.data.name,
+        **({} if samples.data.name in DATASETS else {"data_content": data}),
         "model": model or type(workers.modules[0]).__name__,
         "workers": workers.n,
         # No command has a method of this name, so none can take the run for one of its own.
         "method": f"python:{name}",
-        **_method_fields(method, trainer.settings.seed),
-        **({"method_changes": trainer.history.changes} if trainer.history.changes else {}),
-        **_setting_fields(trainer.settings),
+        **_method_fields(method, settings.seed),
+        **({"method_changes": history.changes} if history.changes else {}),
+        **_setting_fields(settings),
     }
-    # Runs with a name of the user's may draw their own split for each seed.
-    fingerprint = fingerprint_of(trainer, with_model=model is None, with_split=not is_named)
     config = without_folders(config) | {f"{part}_source": value for part, value in fingerprint.items()}
     extra = {
         "label": name,
         "engine": workers.engine,
-        "parameters": trainer.state.x.shape[1],
-        "more_is_better": dict(trainer.task.metrics),
-        "steps_per_epoch": trainer.steps,
+        "parameters": workers.parameters.shape[1],
+        "more_is_better": dict(samples.task.metrics),
+        "steps_per_epoch": samples.steps,
         "content": {"data": data},
-        "diverged": trainer.diverged,
+        "diverged": diverged,
         "fingerprint": fingerprint,
         "arguments": [name for name, _ in named_arguments(method)],
     }
-    names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
+    names = columns(tuple(samples.task.metrics), settings.also, virtual="virtual_s" in rows[-1])
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
 
-def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -> Path:
+def store_run(run: Run, rows: list[dict], folder: str | Path, method: Algorithm, device: torch.device) -> Path:
     """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
-    store, device = RunStore(folder), trainer.workers.device
-    if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
-        return store.folder / run.file
-    run = _with_earlier_key(_without_new_options(run, store, trainer.history.first), store)
+    store = RunStore(folder)
+    run = _with_earlier_key(_without_new_options(run, store, method), store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final

@@ -84,7 +84,7 @@ class Result:
 
         if self.trainer is None and self.rows:
             return package("pandas", "a frame of runs").DataFrame(self.rows).astype({"worker": "Int64"})
-        run = self._as_run(None)
+        run = self.as_run()
         return tidy_frame([(run.meta["extra"]["label"], run)])
 
     def plot(self) -> "Figure":
@@ -123,18 +123,39 @@ class Result:
         Raises:
             ConfigError: The folder has a run with the same name, settings and seed, but other numbers.
         """
+        from aldsgd.records.store import RunStore
         from aldsgd.training.recording import store_run
 
-        return store_run(self._as_run(name), self.rows, folder, trainer=self.trainer)
+        run, trainer = self.as_run(name), self.trainer
+        assert trainer is not None and trainer.history is not None
+        if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
+            return RunStore(folder).folder / run.file
+        return store_run(run, self.rows, folder, trainer.history.first, self.workers.device)
 
-    def _as_run(self, name: str | None) -> "Run":
+    def as_run(self, name: str | None = None) -> "Run":
+        """Return the record that ``save_run`` stores, without writing it."""
+        from aldsgd.training.fingerprint import fingerprint_of
         from aldsgd.training.recording import as_run
 
         if not self.rows:
             raise ConfigError("the log is on rank 0 alone; ask for it there")
-        if self.trainer is None:
+        if (trainer := self.trainer) is None or trainer.history is None:
             raise ConfigError("an unpickled result no longer knows its configuration; call save_run before pickling")
-        return as_run(self.trainer, self.rows, name=name, model=self.about.get("model"))
+        history, model, parts = (
+            trainer.history,
+            self.about.get("model"),
+            (trainer.settings, trainer.samples, self.workers),
+        )
+        # Runs with a name of the user's may draw their own split for each seed.
+        fingerprint = fingerprint_of(
+            history.first,
+            *parts,
+            trainer.local,
+            trainer.constants.hash(),
+            with_model=model is None,
+            with_split=not name,
+        )
+        return as_run(self.rows, history, *parts, fingerprint, name=name, model=model, diverged=trainer.diverged)
 
     def averaged_model(self) -> nn.Module:
         """Return the model whose parameters are the mean of the workers' parameters, in evaluation mode.

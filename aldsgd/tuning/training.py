@@ -15,7 +15,6 @@ from aldsgd.graphs import Topology
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Method, Setting
 from aldsgd.records.runs import Run
-from aldsgd.training.recording import as_run
 from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
@@ -74,7 +73,7 @@ class Problem:
 
 def _log_of(job: Job, result: Result) -> Run:
     """Return a run without its models. It has the command's name of its method, which decides its colour."""
-    run = as_run(result.trainer, result.rows, name=job.contender.label, model=result.about.get("model"))
+    run = result.as_run(job.contender.label)
     return replace(run, config=run.config | {"method": job.contender.method, "core": job.contender.core})
 
 
