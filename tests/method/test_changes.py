@@ -11,7 +11,8 @@ from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, Settings, Trainer, extend
 from aldsgd.graphs import ring
 from aldsgd.method.algorithm import nested
 from aldsgd.method.catalogue import Option
-from aldsgd.training.resuming.identity import options_of, rehearse
+from aldsgd.training.rehearsal import rehearse
+from aldsgd.training.resuming.identity import options_of
 from aldsgd.workers.models import for_data
 from baselines.discovery import METHODS
 from experiments.running.configuration import RunConfig
