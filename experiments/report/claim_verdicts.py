@@ -30,7 +30,10 @@ _SOURCES = {
     rules.RECONNECTING: ", but only because that baseline disconnects two of the eight workers",
     rules.LEADERS: ", and it comes from the leaders",
 }
-_LARGER = {"Yes": "Larger on sparser graphs, where the baseline disconnects more workers", "No": "Not larger"}
+_LARGER = {
+    "Yes": "The gain is larger on sparser graphs, where the baseline disconnects more workers",
+    "No": "The gain is not larger",
+}
 _IMPROVES = {"Yes": "it improves MATCHA", "No": "it does not improve MATCHA", "Undecided": "its gain is undecided"}
 _SPARSITY_GAINS = ("al_dsgd", "medium_al_dsgd", "sparse_al_dsgd")
 _MATCHA_GAINS = ("sparse_on_matcha", "sparsest_on_matcha")
@@ -99,7 +102,7 @@ def _gradient_floor(root: Path) -> Verdict:
 def _neighbours(root: Path) -> Verdict:
     if (densest := next(count_neighbours(root), None)) is None:
         raise MissingRuns("no runs with one and with three graphs are recorded")
-    return Verdict("Confirmed" if densest.counted else "Refuted", f"{densest.what}: {densest.shown}.")
+    return Verdict("Confirmed" if densest.counted else "Refuted", f"On the {densest.what}, {densest.shown}.")
 
 
 def _matcha(root: Path) -> Verdict:
@@ -129,7 +132,7 @@ CLAIMS = {
         "The gain is largest on sparse graphs",
         "docs/report.md#is-the-gain-larger-on-the-sparse-graph-c3",
         _sparsity,
-        partial(_setting, gains=_SPARSITY_GAINS, more=", 3 of 5 levels of sparsity on D-PSGD"),
+        partial(_setting, gains=_SPARSITY_GAINS, more=". Only three of the five levels of sparsity ran on D-PSGD"),
     ),
     "C4": Claim(
         "It converges at a sublinear rate",

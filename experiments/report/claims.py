@@ -145,8 +145,8 @@ def count_neighbours(root: Path) -> Iterator[Measure]:
         if seeds := sorted(one.keys() & three.keys()):
             before, after = (_mean_neighbours(f"paper:{level}", graphs) for graphs in (1, 3))
             extra = 100 * fmean(three[seed] / one[seed] - 1 for seed in seeds)
-            neighbours = f"{before:.2f} neighbours per worker with one graph, {after:.2f} with three"
-            shown = f"{neighbours}, bytes {extra:+z.2f} % ({len(seeds)} seeds)"
+            neighbours = f"a worker has {before:.2f} neighbours with one graph and {after:.2f} with three"
+            shown = f"{neighbours}, and the bytes change by {extra:+z.2f} %"
             yield Measure(f"{level} % graph", shown=shown, counted=after > before and extra < 0.5)
 
 

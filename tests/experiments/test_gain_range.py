@@ -183,7 +183,9 @@ def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
     assert re.findall(r"[+-][\d.]+", evidence) == ["+0.40", f"{gain:+.2f}"]
 
 
-@pytest.mark.parametrize(("gain", "words"), [(3.26, "Larger"), (3.25, "Undecided"), (2.24, "Not larger")])
+@pytest.mark.parametrize(
+    ("gain", "words"), [(3.26, "The gain is larger"), (3.25, "Undecided"), (2.24, "The gain is not")]
+)
 def test_claim_c3_follows_its_rule_and_keeps_two_and_three_graphs_apart(tmp_path, gain, words):
     record_means(tmp_path, baseline=91, al_dsgd=92, medium_baseline=87, medium_al_dsgd=92)
     record_means(tmp_path, sparse_baseline=86, sparse_al_dsgd=86 + gain)
