@@ -52,7 +52,7 @@ def _interval(cell: Cell | str) -> Interval | None:
     return value if value is None or isinstance(value, Interval) else Interval(value, math.nan, 1)
 
 
-def _by_column(table: Table, default_unit: str) -> list[Panel]:
+def _by_column(table: Table) -> list[Panel]:
     """Return a panel for each plotted column. If a column has both levels and differences, it shows the differences."""
     names = table.row_names
     if not table.rows.iloc[:, 0].astype(str).is_unique:
@@ -61,7 +61,7 @@ def _by_column(table: Table, default_unit: str) -> list[Panel]:
     for title in table.plotted:
         cells = {name: cell for name, cell in zip(names, table.rows[title], strict=True) if _interval(cell)}
         differences = {name: cell for name, cell in cells.items() if isinstance(cell, Estimate) and cell.is_difference}
-        unit = getattr(next(iter((differences or cells).values())), "unit", default_unit)
+        unit = getattr(next(iter((differences or cells).values())), "unit", "")
         points = {
             name: Point(name, value) for name, cell in (differences or cells).items() if (value := _interval(cell))
         }
@@ -122,9 +122,9 @@ def _height(texts: Sequence[str]) -> float:
     return 0.04 + LINE_HEIGHT * max(text.count("\n") + 1 for text in texts)
 
 
-def plot(table: Table, results: Results, *, unit: str = "") -> Figure:
-    """Return the figure of a table that has at least one column to plot, given its runs and the unit of plain cells."""
-    columns = _by_column(table, unit)
+def plot(table: Table, results: Results) -> Figure:
+    """Return the figure of a table that has at least one column to plot, given its runs."""
+    columns = _by_column(table)
     conditions = _by_condition(columns[0], results)
     panels = conditions or columns
     names = list(dict.fromkeys(name for panel in panels for name in panel.points))
@@ -154,10 +154,7 @@ def plot(table: Table, results: Results, *, unit: str = "") -> Figure:
         axes.set_ylim(len(names) - 0.4, -0.6)
     for axes in grid.flat[len(panels) :]:
         axes.remove()
-    if results.has_runs:
-        finish(fig, results, note=style.verbatim(f"{table.title}\nthe values are those of the table {results.name}"))
-    else:
-        style.caption(fig, table.caption)
+    finish(fig, results, note=style.verbatim(f"{table.title}\nthe values are those of the table {results.name}"))
     if any(axes.get_xscale() == "asinh" for axes in fig.axes):
         style.caption(fig, "large differences are on a logarithmic scale")
     return fig

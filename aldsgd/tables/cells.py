@@ -191,11 +191,6 @@ def number(value: float) -> str:
     return f"{value:.0f}" if 100 <= abs(value) < 1e6 else f"{value:.3g}"
 
 
-def largest(values: Mapping[Any, float]) -> Any:
-    """The name of the largest value, the first of equal ones; NaN, as of runs that diverged, lies below all others."""
-    return max(values, key=lambda name: -math.inf if math.isnan(values[name]) else values[name])
-
-
 def mean_only(interval: Interval | None) -> Cell:
     """An interval of which the mean alone is written."""
     return Estimate(interval, lambda interval: number(interval.mean))

@@ -7,7 +7,6 @@ the function whose gradient SGD follows, although its value at a sample then dep
 
 import math
 from collections.abc import Callable
-from itertools import combinations
 
 import numpy as np
 import torch
@@ -177,26 +176,3 @@ class LeaderProbe:
             "chance": float((1 / sizes[choice].double()).sum() / count),
             "spread": float(truth.std()),
         }
-
-
-RADIUS, DIRECTIONS, SAMPLES = 0.05, 10, 2048
-PLACES = np.linspace(0.1, 0.9, 9)
-
-
-def barrier(objective: Objective, models: torch.Tensor) -> tuple[float, float]:
-    """(height above the line between its ends of the way between the two models (w, P) furthest apart, how far that
-    is, relative to their norms)."""
-    i, j = max(combinations(range(len(models)), 2), key=lambda pair: (models[pair[0]] - models[pair[1]]).norm().item())
-    a, b = models[i], models[j]
-    ends = [objective.loss(end).item() for end in (a, b)]
-    heights = [objective.loss(a.lerp(b, s)).item() - (1 - s) * ends[0] - s * ends[1] for s in PLACES]
-    return max(heights), (2 * (a - b).norm() / (a.norm() + b.norm())).item()
-
-
-@torch.no_grad()
-def rise(objective: Objective, model: torch.Tensor, seed: int) -> float:
-    """Mean rise of the loss in random directions."""
-    ways = torch.randn(DIRECTIONS, len(model), generator=torch.Generator().manual_seed(seed))
-    radius = RADIUS * model.norm()
-    found = [objective.loss(model + radius * way / way.norm()).item() for way in ways]
-    return float(np.mean(found)) - objective.loss(model).item()

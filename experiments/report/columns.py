@@ -104,11 +104,6 @@ def versus(**fields: Any) -> Baseline:
     return baseline
 
 
-def itself(**fields: Any) -> Baseline:
-    """Return the baseline that is a line's own method with these fields, under any condition."""
-    return lambda line: line.results.select(variant=line.row.variant, **fields)
-
-
 def base_algorithm(line: Line) -> Results:
     """Select the method that a line's method runs on top of, on the same graphs. Most methods have none."""
     core = line.row.record.get("core")

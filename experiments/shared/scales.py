@@ -14,7 +14,7 @@ from typing import Any
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
-from experiments.running.configuration import RunConfig, linked
+from experiments.running.configuration import RunConfig
 
 #: One run of an experiment: the label of its curve or table row, and its configuration; third, the name of the
 #: condition under which methods are compared, where that does not follow from the configurations.
@@ -146,11 +146,6 @@ EVERY = (
 def every_method(base: RunConfig) -> list[Entry]:
     """Every method on one base configuration, labelled."""
     return [(label, method(base, label)) for label in EVERY]
-
-
-def entries_of(configurations: Callable[[str, int], list[Entry]], preset: str, seeds, link: str | None = None) -> list:
-    """(label, seed, configuration) of every run of an experiment, seeds outermost."""
-    return [(label, seed, linked(config, link)) for seed in seeds for label, config, *_ in configurations(preset, seed)]
 
 
 #: What ``--method fading_leaders`` is, under the name that it was chosen by.

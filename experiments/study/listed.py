@@ -1,6 +1,6 @@
 """Build results from a stored list of runs, or from runs at hand, without planning a study."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from pathlib import Path
 
 from aldsgd.records.listings import read_experiment
@@ -17,20 +17,19 @@ def _row(label: str, comparison: str, seeds: list[int], runs: dict[int, Run]) ->
     return Row(ListedTrial(label, comparison, record), seeds, runs)
 
 
-def listed_results(folder: Path | str, name: str, *, comparisons: Collection[str] | None = None) -> Results:
+def listed_results(folder: Path | str, name: str) -> Results:
     """Return a row for each label of a stored list, with those of its runs that are complete.
 
     Args:
         folder: The results folder.
         name: The list, as NAME.PRESET, or as NAME for the largest preset that the folder has.
-        comparisons: Read only the rows of these comparisons.
 
     Raises:
         MissingRuns: the folder has no such list.
         ConfigError: the list is damaged, or its runs were trained on different copies of a dataset.
     """
     listing = read_experiment(folder, name)
-    entries = [entry for entry in listing["runs"] if comparisons is None or entry["condition"] in comparisons]
+    entries = listing["runs"]
     runs = RunStore(folder).found([entry["key"] for entry in entries])
     check_same_data(runs.values(), "remove those of one copy, and train them again")
     by_label: dict[str, list[dict]] = {}

@@ -20,7 +20,6 @@ from aldsgd.support.statistics import Interval
 from experiments.report.paper import equal_rates
 from experiments.report.runs import Experiment, experiment
 from experiments.shared.rates import OWN_RATES
-from experiments.shared.scales import entries_of
 from experiments.studies.extended import final_accuracy, main_result
 from experiments.studies.extended.final_accuracy import headline
 from tests.helpers.second import listing, read, records
@@ -34,7 +33,7 @@ CELLS = PLAIN_1, LED_1, PLAIN_2, LED_2 = [
 
 def listed(root: Path, preset: str, seeds=range(5)) -> list:
     """The list of the experiment, written to ``root``."""
-    entries = [(la, s, c.record()) for la, s, c in entries_of(main_result.configurations, preset, seeds)]
+    entries = [(la, s, c.record()) for s in seeds for la, c, *_ in main_result.configurations(preset, s)]
     write_experiment(root, "published", preset, entries)
     return entries
 
@@ -213,7 +212,7 @@ def test_without_long_runs_nothing_is_said_of_them(tmp_path):
 
 def headline_runs(root: Path, gain: float, seeds: int) -> Path:
     """Preset long of ``final_accuracy``: AL-DSGD's worst worker gains so much (a fraction), up to 0.002 by the seed."""
-    entries = [(la, s, c.record()) for la, s, c in entries_of(final_accuracy.configurations, "long", range(3))]
+    entries = [(la, s, c.record()) for s in range(3) for la, c, *_ in final_accuracy.configurations("long", s)]
     write_experiment(root, "final_accuracy", "long", entries)
     for label, seed, config in entries:
         if seed < seeds:

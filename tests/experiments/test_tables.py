@@ -22,7 +22,7 @@ from aldsgd.tables.cells import Estimate, Table, Unit, number, plus_minus
 from aldsgd.tables.latex_tables import latex
 from aldsgd.tables.layouts import to_csv, to_markdown
 from baselines.discovery import VARIANTS
-from experiments.report.columns import Column, Line, base_algorithm, by_label, itself, versus
+from experiments.report.columns import Column, Line, base_algorithm, by_label, versus
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures.common import script
@@ -280,7 +280,7 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
     write_experiment(tmp_path, "larger", "cpu", entries)
     with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1'"):
         by_label([Column.less("", lambda line: line.results.select(lr=0.1), "mean")])(Experiment(tmp_path, "larger"))
-    own = by_label([Column.less("x", itself(lr=0.1), "mean")])
+    own = by_label([Column.less("x", lambda line: line.results.select(variant=line.row.variant, lr=0.1), "mean")])
     table = own(Experiment(tmp_path, "larger"))
     assert list(table.rows["x"].map(str)) == ["", "+0.00"] * 2
     assert "Validation accuracy at the last epoch" in table.caption
