@@ -18,9 +18,13 @@ from aldsgd.workers.flat_models import lent
 from aldsgd.workers.virtual_workers import Workers, forked
 
 
-def situation_of_run(workers: Workers, inputs: Tensor, steps: int, *, threads: int, is_captured: bool) -> Situation:
+def situation_of_run(
+    workers: Workers, inputs: Tensor, steps: int, threads: int, least_seconds: float, *, is_captured: bool
+) -> Situation:
     """Return what decides the engine of a run of so many steps on batches like ``inputs``."""
-    seconds = estimate_seconds(workers, inputs, steps * workers.n) if workers.device.type == "cpu" else 0.0
+    seconds = 0.0
+    if workers.device.type == "cpu":
+        seconds = max(least_seconds, estimate_seconds(workers, inputs, steps * workers.n))
     situation = situation_of(workers, inputs, seconds=seconds)
     return replace(situation, replayed_steps=steps if is_captured else 0, threads=threads)
 

@@ -121,8 +121,8 @@ class Trainer:
         self.unfinished: MidEpoch | None = None
         #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
         self.begun_steps, self.resumed = 0, ""
-        #: Whether the engine in ``settings`` is a command's choice, and so is checked and replaced like one of "auto".
-        self.may_fall_back = False
+        #: A lower bound on how long the plain loop needs for this run on one core, from timings of a built-in model.
+        self.least_seconds = 0.0
         #: The number of threads that torch has; an engine may divide them among the workers during an epoch.
         self.threads = torch.get_num_threads()
         #: The engine that "auto" tries first, to keep the rounding of a checkpoint or of another run.
@@ -176,12 +176,12 @@ class Trainer:
             return
         # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
         steps, threads = self.settings.epochs * self.steps, self.threads if self.network.size == 1 else 1
-        situation = situation_of_run(workers, self.first_inputs, steps, threads=threads, is_captured=stepper.captured)
+        situation = situation_of_run(
+            workers, self.first_inputs, steps, threads, self.least_seconds, is_captured=stepper.captured
+        )
         if situation.seconds > SHORT_SECONDS:
             keep_freed_memory()
-        if self.may_fall_back:
-            stepper.check_engine(situation, Choice(workers.engine, workers.engine_reason))
-        elif self.settings.engine == "auto":
+        if self.settings.engine == "auto":
             stepper.check_engine(situation, self.preferred_engine or choose(situation))
         else:
             stepper.check_engine()

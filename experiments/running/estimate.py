@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import cache
 
 from aldsgd.data.catalogue import DATASETS
+from aldsgd.engines.choice import VECTOR_CHANNELS, Situation, choose
 from aldsgd.network.cluster import read_number
 from aldsgd.support import installation
 from aldsgd.support.machine import available_cores
@@ -89,6 +90,10 @@ class Workload:
     worker_bytes: float = 0.0
     deterministic: bool = True
 
+    def plain_seconds(self, epochs: int) -> float:
+        """Return how long plain PyTorch needs for so many epochs on one core."""
+        return epochs * self.samples * self.sample_ms / 1000
+
 
 def tabulated_workload(config: RunConfig) -> Workload:
     """Return the workload as far as it is known without torch. ``experiments.running.workloads`` knows more."""
@@ -145,8 +150,19 @@ def threads_of(execution: Execution) -> int:
 
 
 def fused_threads(config: RunConfig, execution: Execution, workload: Workload) -> int:
-    """Return how many threads of a process the fused engine could keep busy: one for each worker."""
-    return max(1, config.workers // max(launched(), execution.processes)) if workload.deterministic else 1
+    """Return how many threads of a process the fused engine can keep busy, or 0 if the run will not take it.
+
+    This only predicts the run's own choice, because that engine is faster and scales differently.
+    """
+    processes = max(launched(), execution.processes)
+    usable = max(1, config.workers // processes) if workload.deterministic else 1
+    engine = execution.engine
+    if engine == "auto" and workload.fusable:  # its convolutions fill whole vectors
+        seconds, threads = workload.plain_seconds(config.epochs), threads_of(execution) if processes == 1 else 1
+        engine, _ = choose(
+            Situation(seconds=seconds, threads=threads, usable_threads=usable, widths=(VECTOR_CHANNELS,))
+        )
+    return usable if engine == "fused" else 0
 
 
 def setup_seconds(execution: Execution) -> float:
@@ -189,10 +205,10 @@ def _cpu_step_seconds(config: RunConfig, execution: Execution, workload: Workloa
     sample_ms, processes, threads = workload.sample_ms, max(launched(), execution.processes), threads_of(execution)
     # Batches are small, so threads that share each operation help much less than processes do.
     speed = math.sqrt(min(threads, 16))
-    if execution.engine == "fused":
+    if usable := fused_threads(config, execution, workload):
         sample_ms = FUSED_SAMPLE_MS.get(config.model, sample_ms / 2)
         serial = max(SERIAL_SHARE, PYTHON_MS / (config.batch * sample_ms))
-        speed = max(1.0, 1 / (serial + (1 - serial) / min(threads, fused_threads(config, execution, workload))))
+        speed = max(1.0, 1 / (serial + (1 - serial) / min(threads, usable)))
     speed *= min(1.0, cores() / execution.jobs)
     speed /= SERIAL_SHARE + (1 - SERIAL_SHARE) / processes
     overhead = STEP_SECONDS + (EXCHANGE_SECONDS if processes > 1 else 0.0)

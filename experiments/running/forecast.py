@@ -105,9 +105,9 @@ class Forecast:
 
     def revise(self, jobs: Sequence[Job], placement: Placement) -> None:
         """Take the final placement of the runs, and announce it if it is not the expected one."""
-        announced = self._hardware(), self._engine()
+        announced = self._hardware()
         self._adopt([job for job in jobs if job.config.key in self.configs], placement)
-        if self._left and (self._hardware(), self._engine()) != announced:
+        if self._left and self._hardware() != announced:
             self.announce()
         self._advise()  # only now is the cost of a custom model known
 
@@ -166,8 +166,6 @@ class Forecast:
             self.say(f"{line}; the time will be estimated once some steps have been timed")
         if self.execution.may_choose_gpu and on_gpu(self.execution):
             self.say(f"device: {self.execution.device}, which is idle and faster (--device cpu keeps the CPU)")
-        if engine := self._engine():
-            self.say(engine)
 
     def _hardware(self) -> str:
         jobs, processes = self.execution.jobs, max(launched(), self.placement.most_processes)
@@ -176,10 +174,6 @@ class Forecast:
         words = "the GPU" if on_gpu(self.execution) else "the CPU"
         words += f" in {processes} processes" if processes > 1 else ""
         return f"{words}, {jobs} at a time" if jobs > 1 else words
-
-    def _engine(self) -> str:
-        chosen = sum(each.engine == "fused" and bool(each.engine_reason) for each in self.placement.by_key.values())
-        return f"engine: fused for {amount(chosen, 'run')} (--engine loop uses plain PyTorch)" if chosen else ""
 
     def _advise(self) -> None:
         """Say once which GPUs a long job leaves idle, and how to shorten a very long one."""

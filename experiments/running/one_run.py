@@ -11,6 +11,7 @@ import torch
 
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
+from aldsgd.engines.choice import Choice
 from aldsgd.graphs import parse, worker_count
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import checked
@@ -38,6 +39,7 @@ from aldsgd.workers.model_builders import gets_data_by_position
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
+from experiments.running.estimate import is_predictable, tabulated_workload
 from experiments.running.extending import KEEP_AFTER_SECONDS, keep_state
 from experiments.running.forecast import Pace
 from experiments.running.model_export import save_models
@@ -103,10 +105,15 @@ def prepare(config: RunConfig, execution: Execution, world: World | None = None)
         raise ConfigError(f"the file of its {changed[0]} was changed after the command began; start it again")
     check_inputs(config, execution)
     build, data, algorithm = build_parts(config, execution)
-    if world is None or world.size == 1:
-        return trainer_for(algorithm, build, data, config.settings(execution.device, execution.engine))
-    network = ProcessNetwork(config.workers, world, algorithm.centres)
-    return trainer_for(algorithm, build, data, config.settings(world.device, execution.engine), network=network)
+    network = None if world is None or world.size == 1 else ProcessNetwork(config.workers, world, algorithm.centres)
+    device = execution.device if network is None else network.world.device
+    settings = config.settings(device, "auto" if execution.engine_reason else execution.engine)
+    trainer = trainer_for(algorithm, build, data, settings, network=network)
+    if execution.engine_reason and execution.engine != "auto":
+        trainer.preferred_engine = Choice(execution.engine, execution.engine_reason)
+    if is_predictable(config) and (timed := tabulated_workload(config)).fusable:
+        trainer.least_seconds = timed.plain_seconds(config.epochs)
+    return trainer
 
 
 def train_run(
@@ -140,8 +147,6 @@ def train_run(
         world.together(lambda: stack.enter_context(without_trace(config, execution)))
         trainer = world.together(lambda: prepare(config, execution, world))
         trainer.also = config.further_policies
-        if execution.engine_reason:
-            trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
         writer: RunWriter | None = None
 
         def open_log() -> str:

@@ -1,4 +1,4 @@
-"""Choose the engine of each run, and how the runs of a command share the cores or the GPUs.
+"""Choose how the runs of a command share the cores or the GPUs.
 
 This module does not import torch. The choices follow from estimates and never from timings, so the load of the
 processor does not change a run's rounding.
@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from aldsgd.engines import ENGINES
-from aldsgd.engines.choice import VECTOR_CHANNELS, Situation, choose
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.machine import available_memory
@@ -19,7 +18,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.gpus import expected_gpu_count, free_gpu_memory
 from experiments.running.interrupted import Layout, checkpointed_epochs, checkpointed_setup
-from experiments.running.options import Execution, launched
+from experiments.running.options import Execution
 
 #: A run is long if plain PyTorch needs this many seconds for it on one core.
 LONG_SECONDS = 120.0
@@ -64,7 +63,7 @@ class Job:
 
     @property
     def plain_seconds(self) -> float:
-        return self.config.epochs * self.workload.samples * self.workload.sample_ms / 1000
+        return self.workload.plain_seconds(self.config.epochs)
 
     @property
     def is_long(self) -> bool:
@@ -134,39 +133,24 @@ class Placement:
 
 
 def with_engine(job: Job, execution: Execution) -> Execution:
-    """Return the execution with the engine for this run, unless the user has named one.
-
-    Only the fused engine changes how a run is placed. The run itself chooses among the others.
-    """
-    if execution.engine != "auto" or execution.device != "cpu":
+    """Return the execution with the engine whose rounding a run should keep, unless the user has named one."""
+    is_open = execution.engine == "auto" and execution.device == "cpu"
+    if not is_open or job.engine in (None, "auto") or (job.engine == "fused" and not job.workload.fusable):
         return execution
-    if job.engine == "auto" or (job.engine in (None, "fused") and not job.workload.fusable):
-        return execution
-    if job.engine:
-        return replace(execution, engine=job.engine, engine_reason=job.engine_reason)
-    # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
-    threads = estimate.threads_of(execution) if launched() == 1 else 1
-    usable = estimate.fused_threads(job.config, execution, job.workload)
-    # A fusable model has convolutions that fill whole vectors, and the run checks all else.
-    name, reason = choose(
-        Situation(seconds=job.plain_seconds, threads=threads, usable_threads=usable, widths=(VECTOR_CHANNELS,))
-    )
-    return replace(execution, engine=name, engine_reason=reason) if name == "fused" else execution
+    return replace(execution, engine=str(job.engine), engine_reason=job.engine_reason)
 
 
 def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> Execution:
     """Return the fastest way to train one run with so many cores and bytes."""
+    execution, fused_threads = with_engine(job, execution), partial(estimate.fused_threads, job.config)
 
     def with_threads(processes: int) -> Execution:
-        placed = with_engine(
-            job, replace(execution, processes=processes, threads=min(cores // processes, TORCH_THREADS))
-        )
-        usable = estimate.fused_threads(job.config, placed, job.workload) if placed.engine == "fused" else 1
-        return replace(placed, threads=min(cores // processes, max(usable, TORCH_THREADS)))
+        usable = fused_threads(replace(execution, processes=processes, threads=1), job.workload)
+        return replace(execution, processes=processes, threads=min(cores // processes, max(usable, TORCH_THREADS)))
 
     best = with_threads(1)
-    if execution.jobs == 1 and best.engine != "fused":  # torch's own operations may have all cores
-        best = with_engine(job, execution)
+    if execution.jobs == 1 and not fused_threads(best, job.workload):  # torch's own operations may have all cores
+        best = execution
     for processes in range(2, min(cores, job.config.workers) + 1) if job.can_be_spread else ():
         if job.config.workers % processes == 0:
             spread = with_threads(processes)

@@ -1,22 +1,16 @@
-"""Inspect the models and data of a command's runs: what they cost, and whether the fused engine works for them."""
+"""Inspect the models and data of a command's runs, to find out what they cost."""
 
-import os
 import warnings
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 
 import torch
 from torch import Tensor, nn
 
 from aldsgd.engines.choice import OPERATIONS_PER_SECOND, choose
-from aldsgd.engines.fused.compiler import load_library
-from aldsgd.engines.fused.trial import run_trial
-from aldsgd.engines.layers import find_obstacle
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError
 from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import batch_of
 from aldsgd.workers.engines import situation_of_model
@@ -40,9 +34,6 @@ def inspect_runs(
     """Return the jobs for these runs, the same in every process.
 
     A new run takes the engine of the stored run with which it will be compared. ``complete`` are those of the command.
-
-    Raises:
-        ConfigError: The user asked for the fused engine, and it cannot train one of the runs.
     """
     store = RunStore(execution.results)
     jobs = [Job.from_store(store, config) for config in configs]
@@ -54,15 +45,7 @@ def inspect_runs(
     jobs = [replace(job, engine=engine) for job, engine in zip(jobs, engines, strict=True)]
     needs_memory = execution.all_cores and place(jobs, execution).is_parallel
     unknown = [config for config in configs if needs_memory or not estimate.is_predictable(config)]
-    jobs = _with_measured_workloads(jobs, unknown, execution)
-
-    placement = place(jobs, execution)
-    fused = {_kind(config): config for config in configs if placement.of(config).engine == "fused"}
-    failed = _try_fused_engine(list(fused.values()), execution, world)
-    return [
-        replace(job, workload=replace(job.workload, fusable=False)) if _kind(job.config) in failed else job
-        for job in jobs
-    ]
+    return _with_measured_workloads(jobs, unknown, execution)
 
 
 def _with_measured_workloads(jobs: Sequence[Job], configs: Sequence[RunConfig], execution: Execution) -> list[Job]:
@@ -78,15 +61,6 @@ def _kind(config: RunConfig) -> tuple:
     return *data, config.model, tuple(config.freeze), config.batch, config.precision
 
 
-@contextmanager
-def _example(config: RunConfig, execution: Execution) -> Iterator[tuple[nn.Module, Tensor]]:
-    """Provide a run's model and one batch. The run itself gives any warnings about them."""
-    data = samples_of(config, execution)
-    with forked(), warnings.catch_warnings(action="ignore"):
-        inputs, _ = batch_of(data, torch.float32, torch.arange(min(config.batch, len(data.train_inputs)))[None])
-        yield initial_model(config.build(data), config.seed, 0).float(), inputs[0].contiguous()
-
-
 def measure_workload(config: RunConfig, execution: Execution) -> Workload:
     """Count the operations and the activations of a forward pass."""
     sizes = [0]
@@ -94,11 +68,15 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
     def note_size(_layer: nn.Module, _inputs: object, output: object) -> None:
         sizes.append(output.nbytes if isinstance(output, Tensor) else 0)
 
-    # A model that fails here fails again in its run, which reports the cause.
-    with suppress(Exception), _example(config, execution) as (model, inputs):
+    # A model that fails here fails again in its run, which reports the cause and gives any warnings.
+    with suppress(Exception), forked(), warnings.catch_warnings(action="ignore"):
+        data = samples_of(config, execution)
+        index = torch.arange(min(config.batch, len(data.train_inputs)))[None]
+        model = initial_model(config.build(data), config.seed, 0).float()
+        inputs = batch_of(data, torch.float32, index)[0][0].contiguous()
         situation = replace(situation_of_model(model, inputs), precision=config.precision)
         is_fusable = ":" in config.model and choose(situation).name == "fused"
-        inputs, data = inputs[:2], samples_of(config, execution)
+        inputs = inputs[:2]
         whole = dataset(*samples_key(config, execution)[0])  # a process keeps this even if it trains on a subset
         for layer in model.modules():
             if not any(layer.children()):
@@ -117,34 +95,3 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
             deterministic=torch.equal(generator, torch.get_rng_state()),
         )
     return Workload(samples=0, sample_ms=0.0)
-
-
-def _try_fused_engine(configs: Sequence[RunConfig], execution: Execution, world: World) -> set[tuple]:
-    """Return the kinds of run for which the engine fails on any machine. Those runs will report the cause."""
-    failed = set()
-    for test in (_check_support, _check_trial):  # an unsupported model is reported before anything is compiled
-        for config in (config for config in configs if _kind(config) not in failed):
-            try:
-                world.together(partial(test, config, execution))
-            except ConfigError:
-                if execution.engine == "fused":
-                    raise
-                failed.add(_kind(config))
-    return failed
-
-
-def _check_support(config: RunConfig, execution: Execution) -> None:
-    if config.precision != "float32":
-        raise ConfigError("the fused engine runs only in float32 on a CPU; leave out --engine")
-    with _example(config, execution) as (model, _):
-        if obstacle := find_obstacle("fused", model):
-            raise ConfigError(f"in {config.model}, the fused engine cannot run {obstacle}; leave out --engine")
-
-
-def _check_trial(config: RunConfig, execution: Execution) -> None:
-    if os.environ.get("LOCAL_RANK", "0") != "0":  # one process per machine compiles
-        return
-    if execution.engine == "fused":  # there is no fallback that a trial could choose
-        load_library()
-    else:
-        run_trial()

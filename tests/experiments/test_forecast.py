@@ -69,7 +69,7 @@ def test_a_short_job_gets_its_time_and_no_advice(tmp_path, script):
 
 @pytest.mark.parametrize(
     ("config", "engine", "step_ms"),
-    [(PAPER_CIFAR10, "auto", 1223), (PAPER_CIFAR10, "fused", 708), (MID, "auto", 83)],
+    [(PAPER_CIFAR10, "loop", 1223), (PAPER_CIFAR10, "auto", 708), (MID, "loop", 83)],
 )
 def test_the_first_estimate_agrees_with_the_timed_steps(config, engine, step_ms):
     config = config.but(epochs=200, eval_every=200, also=())

@@ -7,12 +7,10 @@ import pytest
 from torch import nn
 
 from aldsgd.engines import check, choice
-from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError
 from baselines import discovery
 from experiments import run
-from experiments.running import estimate, placement, workloads
+from experiments.running import estimate, one_run, placement, workloads
 from experiments.running.configuration import RunConfig
 from experiments.running.interrupted import Layout
 from experiments.running.options import Execution, may_use_all_cores
@@ -24,6 +22,10 @@ from tests.workers.test_fused import needs_compiler
 
 def job_of(config, **fields):
     return Job(config, estimate.tabulated_workload(config), **fields)
+
+
+def expected_engine(job, execution):
+    return "fused" if estimate.fused_threads(job.config, execution, job.workload) else execution.engine
 
 
 @pytest.mark.parametrize(
@@ -50,7 +52,8 @@ def test_the_cores_are_shared_within_the_memory(config, runs, cores, gigabytes, 
     monkeypatch.setattr(estimate, "cores", lambda: cores)
     monkeypatch.setattr(placement, "available_memory", lambda: gigabytes * 1e9)
     chosen = place([job_of(config.but(seed=seed)) for seed in range(runs)], Execution(all_cores=True))
-    assert {(chosen.common.jobs, each.processes, each.engine) for each in chosen.by_key.values()} == {expected}
+    found = {(each.processes, expected_engine(job_of(config), each)) for each in chosen.by_key.values()}
+    assert [(chosen.common.jobs, *each) for each in found] == [expected]
 
 
 def test_a_custom_method_is_not_spread():
@@ -91,7 +94,7 @@ def test_a_custom_model_is_judged_by_its_operations():
 def test_a_long_run_with_narrow_convolutions_chooses_its_own_engine(model, engine):
     config = RunConfig(model=f"{__name__}:{model}", epochs=100_000)
     job = Job(config, workloads.measure_workload(config, Execution()))
-    assert place([job], Execution(threads=1)).of(config).engine == engine
+    assert expected_engine(job, Execution(threads=1)) == engine
 
 
 def narrow(channels=6):
@@ -106,10 +109,19 @@ def linear():
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
 
 
-def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
-    configs = [RunConfig(model="cnn"), RunConfig(model="mlp")]
-    with pytest.raises(ConfigError, match="in mlp, the fused engine cannot run a model without convolutions"):
-        workloads.inspect_runs(configs, Execution(engine="fused", results=str(tmp_path)), World())
+def test_a_model_that_the_named_engine_cannot_run_is_rejected(tmp_path):
+    ended = call(run, "--model", "mlp", "--engine", "fused", "--results", tmp_path)
+    assert ended.refused and "the fused engine cannot run a model without convolutions" in ended.err
+
+
+@needs_compiler
+@pytest.mark.long
+@pytest.mark.parametrize("epochs, engine", [(20, "loop"), (22, "fused")])
+def test_the_timed_speed_of_a_built_in_model_decides_on_the_fused_engine(epochs, engine):
+    """Its operations on the small digits alone would suggest a run of two seconds."""
+    trainer = one_run.prepare(RunConfig(model="resnet_small", epochs=epochs), Execution())
+    trainer.choose_engine()
+    assert trainer.workers.engine == engine
 
 
 @needs_compiler
