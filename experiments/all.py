@@ -42,7 +42,7 @@ from experiments.running.configuration import Planned
 from experiments.running.cost import by_seed, format_costs
 from experiments.running.download_hint import print_download_hint
 from experiments.running.forecast import missing_runs
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.versions.present import present
 from experiments.shared.rates import NoRate
@@ -127,7 +127,8 @@ def main(session: Session) -> None:
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
     how = execution(options)
-    how = how if options.list else with_working_gpus(how)
+    if not options.list:
+        check_gpus(how)
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
     commands = select_commands(options.only, paper=options.paper)

@@ -32,7 +32,7 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
 from experiments.running.cost import format_costs
 from experiments.running.download_hint import print_download_hint
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
 from experiments.shared.scales import PAPER_CIFAR10, PAPER_CIFAR100
@@ -123,7 +123,8 @@ def main(session: Session) -> None:
     if options.compare:  # runs from another machine would differ in more than their precision
         return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
-    how = how if options.list else with_working_gpus(how)
+    if not options.list:
+        check_gpus(how)
     print_heading(f"Preset {options.preset}", [config for _, _, config in lines])
     print_edits(config for _, _, config in lines)
     if not options.list:

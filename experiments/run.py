@@ -34,7 +34,7 @@ from experiments.cli.tuning_options import add_tuning_options, check_without_met
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
 from experiments.running.extending import extended
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.record import named_code
 from experiments.running.run_options import run_parser
@@ -57,7 +57,7 @@ def main(session: Session) -> None:
         return
     check_without_methods(options)
     sweep = read_sweep(options)
-    how = with_working_gpus(execution(options, OWN))
+    check_gpus(how := execution(options, OWN))
     from experiments.running.runner import as_present, train_missing
 
     configs = [extended(linked(config, options.link), how.extend) for config in sweep.configs]

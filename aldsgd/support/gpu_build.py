@@ -86,25 +86,27 @@ def _install(build: str) -> str:
 
 
 def check_gpu_build(device: str | torch.device) -> None:
-    """Raise ConfigError, naming the build to install, if torch cannot run on this GPU."""
-    if not str(device).startswith("cuda"):
-        return
+    """Raise ConfigError if torch cannot run on this GPU."""
+    if str(device).startswith("cuda") and (reason := missing_kernels(device)):
+        raise ConfigError(reason)
+
+
+def missing_kernels(device: str | torch.device) -> str:
+    """Return why torch cannot run on a GPU and which build to install, or "" if it can."""
     # AMD's architectures have other names, and are not checked.
     built = [(kind, int(number)) for kind, number in re.findall(r"(sm|compute)_(\d+)", str(torch.cuda.get_arch_list()))]
-    if not built:
-        return
     try:
         with warnings.catch_warnings(action="ignore"):  # torch's own warning about this takes many lines
             major, minor = torch.cuda.get_device_capability(device)
     except Exception:  # the capability is unknown; the caller reports a GPU that is not there
-        return
+        return ""
     capability = 10 * major + minor
     # Machine code (sm) runs on later GPUs of its major version, and PTX (compute) on all later ones.
-    if any(number <= capability and (kind == "compute" or number // 10 == major) for kind, number in built):
-        return
+    if not built or any(sm <= capability and (kind == "compute" or sm // 10 == major) for kind, sm in built):
+        return ""
     if capability < OLDEST:
         advice = "no supported version of torch has, so use another GPU or the CPU"
     else:
         advice = _install("cu126" if capability < _BLACKWELL else "cu130")
     name = torch.cuda.get_device_name(device)
-    raise ConfigError(f"torch {torch.__version__} has no kernels for the {name} (sm_{capability}); {advice}")
+    return f"torch {torch.__version__} has no kernels for the {name} (sm_{capability}); {advice}"

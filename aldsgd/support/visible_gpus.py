@@ -1,13 +1,14 @@
-"""Find the NVIDIA GPUs that this process may use, and the idle ones. This imports no torch, and does not start CUDA."""
+"""Find the NVIDIA GPUs that this process may use, and the idle ones. Importing this loads no torch."""
 
 import math
 import os
 import re
 import subprocess
 import sys
+import warnings
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from itertools import islice, takewhile
+from itertools import takewhile
 from pathlib import Path
 
 from aldsgd.support import gpu_claims
@@ -20,7 +21,7 @@ _ORDER, _BY_BUS = "CUDA_DEVICE_ORDER", "PCI_BUS_ID"
 #: A GPU is idle below this load in percent, and if it holds no more than a desktop does: a fifth of its memory, or on a
 #: small card up to 2 GiB and less than half.
 IDLE_LOAD, IDLE_SHARE, DESKTOP_BYTES = 25, 0.2, 2 * 2**30
-#: A CUDA context takes more than this, and a GPU in exclusive mode allows only one.
+#: A CUDA context takes more than this, so a GPU that holds less has no process.
 _CONTEXT_BYTES = 100 * 2**20
 
 
@@ -34,6 +35,7 @@ class Gpu:
         uuid: Empty if it is unknown.
         model: Such as "NVIDIA H200".
         load: The share of time in which it computes, in percent.
+        free_bytes: Infinite if it is unknown, and 0 if the GPU admits no further process.
     """
 
     name: str
@@ -47,9 +49,9 @@ class Gpu:
 
 def ask_nvidia_smi(*options: str) -> str:
     """Return what nvidia-smi prints, or "" if it is missing or fails."""
-    with suppress(OSError, subprocess.SubprocessError):
+    with suppress(OSError, subprocess.SubprocessError):  # without persistence mode, it needs seconds for each card
         command = ["nvidia-smi", *options]
-        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=5, check=True).stdout
+        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=30, check=True).stdout
     return ""
 
 
@@ -90,11 +92,13 @@ def reported_cards() -> list[Gpu]:
     answer, cards = ask_nvidia_smi(query, "--format=csv,noheader,nounits"), []
     for index, uuid, *numbers, mode, model in re.findall(r"^(\d+)" + 5 * r", ([^,]*)" + r", (.*)$", answer, re.M):
         load, used, total = (float(text) if text.isdecimal() else 0.0 for text in numbers)  # else "[N/A]"
-        used, total = used * 2**20, total * 2**20 or math.inf
-        harmless = max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
-        most = _CONTEXT_BYTES if mode.startswith("Exclusive") else harmless
-        is_idle = load < IDLE_LOAD and used < most and mode != "Prohibited"
-        cards.append(Gpu(index, 0, uuid if uuid.startswith("GPU-") else "", model, load, total - used, is_idle))
+        used, total, uuid = used * 2**20, total * 2**20 or math.inf, uuid if uuid.startswith("GPU-") else ""
+        # The load of a card without a process is that of nvidia-smi itself.
+        is_empty = gpu_claims.is_ours(uuid) or (used < _CONTEXT_BYTES and total < math.inf)
+        is_light = load < IDLE_LOAD and used < max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
+        is_closed = mode == "Prohibited" or (mode.startswith("Exclusive") and not is_empty)
+        free = 0.0 if is_closed else total if is_empty else total - used
+        cards.append(Gpu(index, 0, uuid, model, load, free, is_idle=(is_empty or is_light) and not is_closed))
     return cards
 
 
@@ -112,6 +116,15 @@ def number_gpus_by_bus(cards: list[Gpu]) -> bool:
     return True
 
 
+def _worst_of_its_model(number: int, cards: list[Gpu]) -> Gpu:
+    """Return the least available of the cards that torch may mean by a number."""
+    with suppress(ImportError, RuntimeError, AssertionError), warnings.catch_warnings(action="ignore"):
+        import torch
+
+        cards = [card for card in cards if card.model == torch.cuda.get_device_name(number)] or cards
+    return min(cards, key=lambda card: (card.is_idle, card.free_bytes))
+
+
 def ranked_gpus(count: int | None = None) -> list[Gpu]:
     """Return the GPUs that this process may use: the idle ones first, and among these the one with most free memory.
 
@@ -123,12 +136,12 @@ def ranked_gpus(count: int | None = None) -> list[Gpu]:
     cards, gpus = reported_cards(), []
     numbers_agree = number_gpus_by_bus(cards)
     for position, name in enumerate(names):
-        if name.isdecimal() and not numbers_agree:  # it may be any of the cards
-            free_bytes = min((card.free_bytes for card in cards), default=math.inf)
-            gpu = Gpu(name, free_bytes=free_bytes, is_idle=all(card.is_idle for card in cards))
+        if name.isdecimal() and not numbers_agree:
+            gpu = _worst_of_its_model(position, cards)
         else:
-            gpu = next((card for card in cards if name == card.name or card.uuid.startswith(name)), Gpu(name))
-        is_idle = gpu_claims.is_ours(gpu.uuid) or gpu.is_idle and not gpu_claims.is_claimed(gpu.uuid)
+            own = (card for card in cards if name == card.name or card.uuid.startswith(name))
+            gpu = next(own, Gpu(name, uuid=name if name.startswith("MIG-") else ""))
+        is_idle = gpu.is_idle and (gpu_claims.is_ours(gpu.uuid) or not gpu_claims.is_claimed(gpu.uuid))
         gpus.append(replace(gpu, name=name, number=position if VISIBLE in os.environ else int(name), is_idle=is_idle))
 
     def rank(gpu: Gpu) -> tuple:
@@ -136,13 +149,3 @@ def ranked_gpus(count: int | None = None) -> list[Gpu]:
         return not gpu_claims.is_ours(gpu.uuid), not gpu.is_idle, 0.0 if gpu.is_idle else gpu.load, -gigabytes
 
     return sorted(gpus, key=rank)
-
-
-def idle_gpus() -> list[int]:
-    """Return torch's numbers of the idle GPUs, the best first."""
-    return [gpu.number for gpu in ranked_gpus() if gpu.is_idle]
-
-
-def claim_idle_gpus(gpus: list[Gpu], most: int) -> list[Gpu]:
-    """Claim up to ``most`` of these GPUs for this process, the first idle ones, and return them."""
-    return list(islice((gpu for gpu in gpus if gpu.is_idle and gpu_claims.claim(gpu.uuid)), most))

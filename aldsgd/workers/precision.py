@@ -10,7 +10,6 @@ import contextlib
 import ctypes
 import os
 import sys
-from collections.abc import Iterator
 
 import torch
 
@@ -49,18 +48,10 @@ def select_gpu(device: str | torch.device) -> None:
         torch.cuda.set_device(chosen)
 
 
-@contextlib.contextmanager
-def on_device(device: str | torch.device) -> Iterator[None]:
-    """Make a numbered GPU the current one inside the block only."""
-    if device_of(device).type != "cuda":
-        yield
-        return
-    before = torch.cuda.current_device()
-    select_gpu(device)
-    try:
-        yield
-    finally:
-        torch.cuda.set_device(before)
+def on_device(device: str | torch.device) -> torch.cuda.device:
+    """Make a numbered GPU the current one inside a block. Unlike ``set_device``, leaving it opens no other GPU."""
+    chosen = device_of(device)
+    return torch.cuda.device(chosen.index if chosen.type == "cuda" and chosen.index is not None else -1)
 
 
 class Arithmetic:

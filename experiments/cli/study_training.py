@@ -12,7 +12,7 @@ from experiments.cli.training import check_data_folder, train
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.download_hint import print_download_hint
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import launched
 from experiments.running.record import named_code
 from experiments.running.runner import NOTHING_TO_TRAIN
@@ -27,8 +27,7 @@ def train_and_show(request: Request, session: Session) -> None:
         print_download_hint((config for *_, config in request.run_lists[0].runs), request.execution)
         show_request(request)
         return
-    if request.execution.device != "cpu":
-        request = replace(request, execution=with_working_gpus(request.execution))
+    check_gpus(request.execution)
     announce(request)
     try:
         _train(session, request)

@@ -27,7 +27,7 @@ from experiments.report.paper.effect import effect_table
 from experiments.running.command import Session
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.forecast import announce
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.runner import as_present
 from experiments.running.wrapping import wrapped
@@ -43,7 +43,7 @@ from figures.options import OWN_FIGURES
 def compare_methods(session: Session, options: Namespace) -> None:
     """Train the runs that the results folder lacks, so that the same command resumes after an interruption."""
     methods = read_methods(options)
-    how = with_working_gpus(execution(options, OWN))
+    check_gpus(how := execution(options, OWN))
     folder = Path(options.out or options.results or OWN_FIGURES)
     with sheets.requested(options.figure_width, options.figure_style) as width:
         search = read_search(options, methods, how)

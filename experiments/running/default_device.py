@@ -1,19 +1,20 @@
-"""Choose the device of a command that names none: a faster GPU, if a run needs over a minute on one core.
+"""Choose the device of a command. One that names none takes a faster GPU if a run needs over a minute on one core.
 
 Shorter runs stay on the CPU, where they repeat exactly, so that the effect of an edit is free of rounding.
 Importing this loads no torch, and a short command does not even look for a GPU.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.visible_gpus import claim_idle_gpus, ranked_gpus
+from aldsgd.support.visible_gpus import ranked_gpus
 from experiments.running.arithmetic import Partners
 from experiments.running.configuration import Planned
 from experiments.running.estimate import on_gpu
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import choose_gpus, has_open_choice
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 
@@ -44,24 +45,16 @@ def prefers_gpu(jobs: Sequence[Job], execution: Execution) -> bool:
     return any(job.plain_seconds > PATIENCE_SECONDS for job in jobs)
 
 
-def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:
-    """Return the execution on an idle GPU if the rule above applies, and otherwise as it is."""
-    if not prefers_gpu(jobs, execution):
-        return execution
-    on_a_gpu = replace(execution, device="cuda")
-    large_enough = [gpu for gpu in ranked_gpus() if gpu.free_bytes >= max(job.memory(on_a_gpu) for job in jobs)]
+def with_chosen_gpus(jobs: Sequence[Job], execution: Execution) -> Execution:
+    """Return the execution on the GPUs that "cuda" or ``--gpus`` stands for, or on an idle one by the rule above."""
+    on_a_gpu, insists = replace(execution, device="cuda"), has_open_choice(execution)
     whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late
-    is_faster = large_enough and place(whole, on_a_gpu).seconds < place(whole, execution).seconds
-    claimed = claim_idle_gpus(large_enough, 1) if is_faster else []
-    return replace(execution, device=f"cuda:{claimed[0].number}") if claimed else execution
-
-
-def has_unusable_gpu(execution: Execution) -> bool:
-    """Return whether a GPU was chosen that torch cannot use. Only a chosen GPU makes this import torch."""
-    if not (execution.may_choose_gpu and on_gpu(execution)):
-        return False
-    try:
-        with_working_gpus(execution)
-    except ConfigError:
-        return True
-    return False
+    may_move = prefers_gpu(jobs, execution) and any(gpu.is_idle for gpu in ranked_gpus())
+    if insists or (may_move and place(whole, on_a_gpu).seconds < place(whole, execution).seconds):
+        needed_bytes = max((job.memory(on_a_gpu) for job in jobs), default=0)
+        with suppress(ConfigError):  # torch can use none, which ``check_gpus`` reports if one was asked for
+            chosen = choose_gpus(needed_bytes, execution.gpus or 1, insists=insists)
+            if execution.gpus is not None:
+                return replace(execution, gpu_names=tuple(gpu.name for gpu in chosen))
+            return replace(execution, device=f"cuda:{chosen[0].number}") if chosen else execution
+    return execution

@@ -19,9 +19,8 @@ from experiments.running import estimate
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.default_device import (
     PATIENCE_SECONDS,
-    has_unusable_gpu,
     is_compared_with_the_cpu,
-    with_faster_device,
+    with_chosen_gpus,
 )
 from experiments.running.estimate import DAY, REFERENCE_GPU, kind_of, on_gpu, roughly, run_seconds, total_seconds
 from experiments.running.gpus import idle_gpus_note
@@ -82,8 +81,9 @@ class Forecast:
         self.configs = {config.key: config for *_, config in missing}
         store = RunStore(execution.results)
         jobs = [Job.from_store(store, config) for config in self.configs.values()]
-        if all(map(estimate.is_predictable, self.configs.values())):  # else the runner chooses, once it has the data
-            execution = with_faster_device(jobs, execution)
+        # Otherwise the runner decides between the CPU and a GPU, once it has the data.
+        if on_gpu(execution) or all(map(estimate.is_predictable, self.configs.values())):
+            execution = with_chosen_gpus(jobs, execution)
         self._adopt(jobs, place(jobs, execution))
         # Measured time divided by expected time: for each kind of run, and for the kinds not measured yet.
         self._factors: dict[tuple, float] = {}
@@ -234,8 +234,6 @@ def announce(name: str, entries: Sequence[Planned], execution: Execution) -> For
         forecast = Forecast(missing, execution)
     except ConfigError:
         return Forecast([], execution)
-    if has_unusable_gpu(forecast.execution):
-        forecast = Forecast(missing, replace(execution, may_choose_gpu=False))
     complete = len(entries) - len(missing)
     print(f"{name}: {amount(len(entries), 'run')}, {complete} already complete in {execution.results}", flush=True)
     if missing:

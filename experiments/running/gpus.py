@@ -4,23 +4,13 @@ import os
 import re
 import warnings
 from contextlib import suppress
-from dataclasses import replace
+from itertools import islice
+from math import isinf
 
 from aldsgd.engines import ENGINES
 from aldsgd.support import gpu_claims
 from aldsgd.support.errors import ConfigError, amount, plain
-from aldsgd.support.visible_gpus import (
-    VISIBLE,
-    Gpu,
-    allowed_gpus,
-    claim_idle_gpus,
-    idle_gpus,
-    machine_gpu_count,
-    mig_slices,
-    number_gpus_by_bus,
-    ranked_gpus,
-    reported_cards,
-)
+from aldsgd.support.visible_gpus import VISIBLE, Gpu, allowed_gpus, machine_gpu_count, mig_slices, ranked_gpus
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
@@ -29,65 +19,74 @@ from experiments.running.options import Execution, launched
 CPU_ENGINES = [name for name, engine in ENGINES.items() if "cuda" not in engine.devices]
 
 
-def with_working_gpus(execution: Execution) -> Execution:
-    """Return the execution with the GPUs that ``--gpus`` or "cuda" stands for. Call this before printing any plan.
+def check_gpus(execution: Execution) -> None:
+    """Raise ConfigError if the device is unknown, or the GPUs that were asked for are missing or cannot work.
 
-    It imports torch if a GPU was asked for, but opens no CUDA context.
-
-    Raises:
-        ConfigError: The device is unknown, the driver is missing or too old, there are too few GPUs, or torch has no
-            kernels for one.
+    Call this before printing any plan. It imports torch if a GPU was asked for, but opens no CUDA context.
     """
     if not re.fullmatch(r"(cpu|cuda)(:(0|[1-9][0-9]?))?", execution.device):
         raise ConfigError(
             f"--device {plain(execution.device)} cannot be used; write cpu, cuda, or a GPU's number as in cuda:1, or "
             "use --gpus for several GPUs"
         )
-    if not on_gpu(execution) or execution.gpu_names:
-        return execution
-    with signals_as_exceptions():
+    if has_open_choice(execution):
+        asked = "--device cuda" if execution.gpus is None else f"--gpus {execution.gpus}"
+        count = len(_usable_gpus(asked)[0])
         if execution.gpus is not None:
-            return replace(execution, gpu_names=_choose_gpus(execution.gpus))
-        if execution.device == "cuda" and launched() == 1:
-            execution = _with_best_gpu(execution)
+            _check_separable(execution.gpus)
+        if isinstance(execution.gpus, int) and execution.gpus > count:
+            raise ConfigError(f"{asked} cannot be used: {_describe_limit()} {amount(count, 'GPU')}; use --gpus all")
+    elif on_gpu(execution) and not execution.gpu_names:
         _check_device(execution)
-    return execution
 
 
-def _with_best_gpu(execution: Execution) -> Execution:
-    """Return the execution on an idle GPU, or else on the least busy one."""
-    gpus = ranked_gpus()
-    chosen = claim_idle_gpus(gpus, 1) or gpus
-    return replace(execution, device=f"cuda:{chosen[0].number}") if len(gpus) > 1 else execution
+def has_open_choice(execution: Execution) -> bool:
+    """Return whether a command has asked for GPUs without naming them. A launcher gives each process its own."""
+    return execution.device == "cuda" and not execution.gpu_names and launched() == 1
 
 
-def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
-    from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
+@signals_as_exceptions()
+def _usable_gpus(asked: str) -> tuple[list[Gpu], list[Gpu]]:
+    """Return the GPUs of this process, and those that torch can use, the best first. Raises ConfigError if none."""
+    from aldsgd.support.gpu_build import missing_kernels, working_gpu_count
 
-    number_gpus_by_bus(reported_cards())  # before CUDA starts
-    count = working_gpu_count(f"--gpus {wanted}")
-    _check_separable(wanted)
-    if not (gpus := ranked_gpus(count)):
+    gpus = ranked_gpus()  # which settles the order of the cards before CUDA starts
+    if (count := working_gpu_count(asked)) != len(gpus) and not (gpus := ranked_gpus(count)):
         raise ConfigError(
-            f"--gpus {wanted} cannot be used: this Slurm job has no GPUs; submit it with --gpus-per-node N, or name "
+            f"{asked} cannot be used: this Slurm job has no GPUs; submit it with --gpus-per-node N, or name "
             f"them in {VISIBLE} if Slurm does not manage the GPUs of this cluster"
         )
-    if isinstance(wanted, int) and wanted > len(gpus):
-        raise ConfigError(
-            f"--gpus {wanted} cannot be used: {_describe_limit()} {amount(len(gpus), 'GPU')}; use --gpus all"
-        )
-    most = wanted if isinstance(wanted, int) else len(gpus)
-    chosen = claim_idle_gpus(gpus, most)
-    busy = [gpu for gpu in gpus if gpu not in chosen][: most - len(chosen)]
-    if busy:
-        is_shared = wanted != "all" or not chosen
-        chosen += busy if is_shared else []
-        names = ", ".join(gpu.name for gpu in busy)
-        verb = "shares" if is_shared else "leaves out"
-        warnings.warn(f"--gpus {wanted} {verb} {amount(len(busy), 'busy GPU')} ({names})", stacklevel=2)
-    for gpu in chosen:
-        check_gpu_build(f"cuda:{gpu.number}")
-    return tuple(gpu.name for gpu in chosen)
+    usable = [gpu for gpu in gpus if not missing_kernels(f"cuda:{gpu.number}")]
+    if not usable:
+        raise ConfigError(missing_kernels(f"cuda:{gpus[0].number}"))
+    return gpus, usable
+
+
+def choose_gpus(needed_bytes: float, most: int | str, *, insists: bool) -> list[Gpu]:
+    """Choose and claim up to ``most`` GPUs, or "all" idle ones, for runs that need so much memory each.
+
+    This is the rule of all commands: leave out the GPUs that torch cannot use or on which a run does not fit, and then
+    prefer the idle ones. A command that ``insists`` shares busy GPUs, and tries small ones if a run fits on none.
+    """
+    gpus, usable = _usable_gpus("a GPU")
+    from torch.cuda import get_device_properties
+
+    # nvidia-smi reports no memory for a MIG slice, for example.
+    unknown = {gpu.name: get_device_properties(gpu.number).total_memory for gpu in usable if isinf(gpu.free_bytes)}
+    fitting = [gpu for gpu in usable if unknown.get(gpu.name, gpu.free_bytes) >= needed_bytes]
+    candidates, count = fitting or (usable if insists else []), most if isinstance(most, int) else len(gpus)
+    chosen = list(islice((gpu for gpu in candidates if gpu.is_idle and gpu_claims.claim(gpu.uuid)), count))
+    busy = [gpu for gpu in candidates if gpu not in chosen][: count - len(chosen)]
+    shared = busy if insists and (most != "all" or not chosen) else []
+    chosen += shared
+    for action, some in {
+        "shares the busy": shared,
+        "leaves out the busy, too small or unsupported": [g for g in gpus if g not in chosen and len(chosen) < count],
+        "gets no state from nvidia-smi, and assumes an idle": [gpu for gpu in chosen if gpu.name in unknown],
+    }.items():
+        if some and chosen and (len(gpus) > 1 or not insists):
+            warnings.warn(f"this command {action} GPU {', '.join(gpu.name for gpu in some)}", stacklevel=2)
+    return chosen
 
 
 def _chosen_gpus(execution: Execution) -> list[Gpu]:
@@ -133,6 +132,7 @@ def _describe_limit() -> str:
     return f"{VISIBLE}={os.environ[VISIBLE]} leaves" if VISIBLE in os.environ else "this machine has"
 
 
+@signals_as_exceptions()
 def _check_device(execution: Execution) -> None:
     from aldsgd.network.world import PeerError, join, usable_device
 
@@ -161,15 +161,16 @@ def idle_gpus_note(execution: Execution, *, used: int) -> str:
         return f"note: this command uses only {used} of the {count} GPUs, because {cause}" if used < count else ""
     if on_gpu(execution) and launched() > 1:
         return ""
+    gpus = ranked_gpus()
+    count = sum(gpu.is_idle for gpu in gpus)
     if on_gpu(execution):
-        count = len(idle_gpus())
         return f"note: this command uses only 1 of the {count} idle GPUs; --gpus all uses them all" if count > 1 else ""
-    if not (idle := idle_gpus()):
-        is_busy = execution.may_choose_gpu and ranked_gpus()
+    if not count:
+        is_busy = execution.may_choose_gpu and gpus
         return "note: no GPU is idle, so this command uses the CPU; --device cuda shares a busy GPU" if is_busy else ""
     advice = "add --device cuda"
     if execution.engine in CPU_ENGINES:
         advice += f" and leave out --engine {execution.engine}"
-    if len(idle) > 1 and launched() == 1 and execution.jobs == 1:
+    if count > 1 and launched() == 1 and execution.jobs == 1:
         advice += ", or use --gpus all"
-    return f"note: this machine has {amount(len(idle), 'idle GPU')}, which this command will not use; {advice}"
+    return f"note: this machine has {amount(count, 'idle GPU')}, which this command will not use; {advice}"

@@ -31,7 +31,7 @@ from aldsgd.tracking.certified import edits
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
-from experiments.running.default_device import has_unusable_gpu, with_faster_device
+from experiments.running.default_device import with_chosen_gpus
 from experiments.running.dispatch import (
     SKIPPED,
     named,
@@ -44,7 +44,7 @@ from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import lacks_state, start_from_kept_states
 from experiments.running.forecast import Forecast, announce
-from experiments.running.gpus import release_unused_gpus, with_working_gpus
+from experiments.running.gpus import check_gpus, release_unused_gpus
 from experiments.running.options import Execution, launched
 from experiments.running.placement import place
 from experiments.running.side_by_side import train_in_pool
@@ -86,13 +86,17 @@ def train_missing(
         ConfigError: A configuration, the data or the results folder cannot be used. Nothing was trained.
     """
     environment()  # notes the commit now, before the user edits the checkout
-    execution, entries = with_working_gpus(execution), as_present(entries, execution) if unedited is None else entries
+    check_gpus(execution)
+    entries = as_present(entries, execution) if unedited is None else entries
     store, forecast = RunStore(execution.results), announce(name, entries, execution)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
         entries = selected
         attempt.record_exit_code(2)  # a job that leaves runs out has not succeeded
         forecast = announce(name, entries, execution)
-    execution = replace(execution, device=forecast.execution.device, may_choose_gpu=forecast.execution.may_choose_gpu)
+    chosen = forecast.execution
+    execution = replace(
+        execution, device=chosen.device, gpu_names=chosen.gpu_names, may_choose_gpu=chosen.may_choose_gpu
+    )
 
     def lacking() -> str:
         for each in listed:
@@ -151,7 +155,7 @@ def train_missing(
                 jobs = inspect_runs([config for _, _, config in missing], execution, world, beside)
             keep_patches(store, [config for _, _, config in missing] if world.rank == 0 else [])
             # The size of the user's own data is known only now.
-            if (faster := with_faster_device(jobs, execution)) != execution and not has_unusable_gpu(faster):
+            if (faster := with_chosen_gpus(jobs, execution)) != execution:
                 execution, world.device = faster, faster.device
                 prepare_process(execution, world)
             placement = place(jobs, execution)

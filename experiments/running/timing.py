@@ -17,8 +17,8 @@ from aldsgd.training.start_run import trainer_for
 from aldsgd.workers.precision import prepare_device
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
-from experiments.running.default_device import has_unusable_gpu, with_faster_device
-from experiments.running.gpus import first_device, with_working_gpus
+from experiments.running.default_device import with_chosen_gpus
+from experiments.running.gpus import check_gpus, first_device
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.running.samples import samples_of
@@ -37,8 +37,8 @@ def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Executio
     Returns the execution with that device, the name of its GPU, and the measured time divided by the expected time for
     each kind of run.
     """
-    if not has_unusable_gpu(faster := with_faster_device(jobs, execution)):
-        execution = with_working_gpus(faster)
+    check_gpus(execution)
+    execution = with_chosen_gpus(jobs, execution)
     device = first_device(execution)
     gpu = torch.cuda.get_device_name(device) if estimate.on_gpu(execution) else ""
     prepare_device(device, execution.deterministic)

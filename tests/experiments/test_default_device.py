@@ -3,8 +3,11 @@
 import os
 import subprocess
 import sys
+import warnings
 from contextlib import ExitStack
 from pathlib import Path
+from random import Random
+from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -12,15 +15,17 @@ import torch
 
 from aldsgd.records.store import RunStore
 from aldsgd.support import gpu_build, gpu_claims, visible_gpus
-from aldsgd.support.visible_gpus import VISIBLE, idle_gpus
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.visible_gpus import VISIBLE, ranked_gpus
 from aldsgd.training.resuming.checkpointer import Checkpointer
 from aldsgd.training.signals import TimeUp
 from experiments import run
 from experiments.running import default_device, estimate
 from experiments.running.configuration import from_record
 from experiments.running.forecast import announce
-from experiments.running.gpus import release_unused_gpus, with_working_gpus
+from experiments.running.gpus import check_gpus, release_unused_gpus
 from experiments.running.options import Execution, execution, parser
+from experiments.running.placement import Job
 from experiments.shared.scales import CIFAR10, MID, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import NAME, pretended
@@ -60,6 +65,15 @@ def machine(monkeypatch):
     gpu_claims.release(UUIDS)
 
 
+def idle_gpus():
+    return [gpu.number for gpu in ranked_gpus() if gpu.is_idle]
+
+
+def chosen(config=MID, **options):
+    check_gpus(how := Execution(**options))
+    return default_device.with_chosen_gpus([Job(config, estimate.tabulated_workload(config))], how)
+
+
 def device_of(configs, folder, options=""):
     how = execution(parser("", [0], jobs=True).parse_args([*options.split(), "--results", str(folder)]))
     return announce("runs", [("run", config.seed, config) for config in configs], how).execution.device
@@ -71,6 +85,7 @@ def device_of(configs, folder, options=""):
         ([BUSY, EMPTY, EMPTY], None, [1, 2]),
         ([card(1500, 90), card(30000, 0), card(5000, 0), EMPTY], None, [3, 2]),
         ([card(500, mode="Exclusive_Process"), card(mode="Prohibited"), card(mode="Exclusive_Process")], None, [2]),
+        ([card(0, 87), card(300, 87)], None, [0]),
         ([card(1200, total=2048), card(900, total=2048)], None, [1]),
         ([BUSY, EMPTY], "1,0", [0]),
         ([EMPTY, BUSY], "GPU-1a,GPU-0a", [1]),
@@ -110,27 +125,97 @@ def test_a_card_without_enough_memory_is_not_taken(machine, tmp_path):
 
 def test_the_options_prefer_idle_gpus_too(machine):
     machine[:] = BUSY, EMPTY, card(38000, 50), EMPTY
-    assert with_working_gpus(Execution(device="cuda")).device == "cuda:1"
-    assert with_working_gpus(Execution(device="cuda:0")).device == "cuda:0"
-    assert with_working_gpus(Execution(gpus=2)).gpu_names == ("1", "3")
-    with pytest.warns(UserWarning, match=r"shares 1 busy GPU \(2\)"):
-        assert with_working_gpus(Execution(gpus=3)).gpu_names == ("1", "3", "2")
-    with pytest.warns(UserWarning, match="leaves out 2 busy GPUs"):
-        chosen = with_working_gpus(Execution(gpus="all"))
-    release_unused_gpus(chosen, used=1)
-    assert chosen.gpu_names == ("1", "3") and [*map(gpu_claims.is_claimed, UUIDS)] == [False, True, False, False]
+    assert chosen(device="cuda").device == "cuda:1"
+    assert chosen(device="cuda:0").device == "cuda:0"
+    assert chosen(gpus=2).gpu_names == ("1", "3")
+    with pytest.warns(UserWarning, match="shares the busy GPU 2"):
+        assert chosen(gpus=3).gpu_names == ("1", "3", "2")
+    with pytest.warns(UserWarning, match="leaves out .* GPU 2, 0"):
+        every = chosen(gpus="all")
+    release_unused_gpus(every, used=1)
+    assert every.gpu_names == ("1", "3") and [*map(gpu_claims.is_claimed, UUIDS)] == [False, True, False, False]
+
+
+#: Compute capability and MiB.
+MODELS = {"GTX 1080 Ti": (6, 11264), "V100": (7, 32768), "T400": (8, 4096), "L4": (8, 23034), "A100": (8, 81920)}
+WRN = MID.but(model="wrn28_10")
+
+
+def as_torch_sees(models):
+    """Let torch have no kernels below sm_80, and number the cards like ``models``."""
+
+    def model(device):
+        return models[device if isinstance(device, int) else torch.device(device).index]
+
+    return patch.multiple(
+        torch.cuda,
+        get_arch_list=lambda: ["sm_80"],
+        get_device_name=model,
+        get_device_capability=lambda device: (MODELS[model(device)][0], 0),
+        get_device_properties=lambda device: SimpleNamespace(total_memory=MODELS[model(device)][1] * 2**20),
+    )
+
+
+@pytest.mark.parametrize("options", [{"may_choose_gpu": True}, {"device": "cuda"}, {"gpus": 1}, {"gpus": "all"}])
+def test_the_chosen_card_can_run_the_job_if_any_can_and_is_idle_if_such_a_one_is(machine, options):
+    draw = Random(0)
+    for _ in range(150):
+        gpu_claims.release(UUIDS)
+        config, models = draw.choice([MID, WRN]), draw.choices([*MODELS], k=draw.randint(1, 4))
+        needed = Job(config, estimate.tabulated_workload(config)).memory(Execution()) / 2**20
+        machine.clear()
+        able, idle = set(), set()
+        for number, model in enumerate(models):
+            (capability, total), mode = MODELS[model], draw.choice(["Default", "Default", "Exclusive_Process"])
+            used = draw.choice([0, 0, int(0.6 * total), total - 200])
+            machine.append(card(used, draw.choice([0, 90]), total=total, model=model, mode=mode))
+            able |= (
+                {number} if capability >= 8 and total - used >= needed and (mode == "Default" or not used) else set()
+            )
+            idle |= set() if used else {number}
+        with as_torch_sees(models), warnings.catch_warnings(action="ignore"):
+            if all(MODELS[model][0] < 8 for model in models) and "may_choose_gpu" not in options:
+                with pytest.raises(ConfigError, match="no kernels"):
+                    chosen(config, **options)
+                continue
+            how = chosen(config, **options)
+        numbers = {int(name) for name in how.gpu_names or how.device.split(":")[1:]}
+        if "may_choose_gpu" in options:
+            assert numbers <= able & idle and len(numbers) == bool(able & idle), machine
+        else:
+            assert numbers and numbers <= (able & idle or able or numbers), machine
+            assert options.get("gpus") != "all" or numbers >= able & idle, machine
+
+
+def test_unequal_cards_in_the_order_of_cuda_are_known_by_their_model(machine, monkeypatch):
+    machine[:] = card(20000, 100, total=23034, model="L4"), EMPTY
+    monkeypatch.setenv(VISIBLE, "0,1")
+    with as_torch_sees(["A100", "L4"]):
+        assert chosen(may_choose_gpu=True).device == "cuda:0"
+
+
+@pytest.mark.parametrize("cards, visible", [([], "MIG-a,MIG-b"), ([card("[N/A]", "[N/A]", total="[N/A]")] * 2, "0,1")])
+def test_a_card_without_a_report_has_the_memory_that_torch_gives_it(machine, monkeypatch, cards, visible):
+    monkeypatch.setattr(visible_gpus, "ask_nvidia_smi", lambda *_: report(cards))
+    monkeypatch.setenv(VISIBLE, visible.replace("MIG-", f"MIG-{os.getpid()}"))
+    with as_torch_sees(["T400", "A100"]), pytest.warns(UserWarning, match="no state from nvidia-smi"):
+        assert chosen(WRN, may_choose_gpu=True).device == chosen(WRN, device="cuda").device == "cuda:1"
+    gpu_claims.release(os.environ[VISIBLE].split(","))
 
 
 #: Chooses a device as a command does, and keeps it until its input ends.
 CHOOSING = """
-import sys
+import sys, torch
 from aldsgd.support import visible_gpus
 from experiments.running import default_device, estimate, options, placement
 from experiments.shared.scales import MID
+from tests.helpers.pretended_gpu import pretended
 
 visible_gpus.machine_gpu_count, visible_gpus.ask_nvidia_smi = lambda: 2, lambda *_: sys.argv[1]
 jobs = [placement.Job(MID, estimate.tabulated_workload(MID))]
-print(default_device.with_faster_device(jobs, options.Execution(may_choose_gpu=True)).device, flush=True)
+with pretended():
+    torch.cuda.device_count = lambda: 2
+    print(default_device.with_chosen_gpus(jobs, options.Execution(may_choose_gpu=True)).device, flush=True)
 sys.stdin.read()
 """
 

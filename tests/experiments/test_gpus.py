@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import warnings
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -23,9 +24,10 @@ from experiments import all as all_experiments
 from experiments import paper_grid, quickstart, run, sparsity
 from experiments.cli.study_command import run_study
 from experiments.running import estimate
+from experiments.running.default_device import with_chosen_gpus
 from experiments.running.forecast import Forecast
 from experiments.running.gpu_schedule import GpuSchedule
-from experiments.running.gpus import with_working_gpus
+from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.shared.scales import CPU_CIFAR10, PAPER_CIFAR10, SMOKE
@@ -58,6 +60,14 @@ def working_cuda(monkeypatch, count):
     monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
     monkeypatch.setattr(torch.cuda, "device_count", lambda: count)
     monkeypatch.setattr(torch.cuda, "get_arch_list", list)
+    monkeypatch.setattr(torch.cuda, "get_device_properties", lambda number: SimpleNamespace(total_memory=80e9))
+
+
+def chosen(execution):
+    check_gpus(execution)
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* no state from nvidia-smi")
+        return with_chosen_gpus([], execution)
 
 
 def failing_cuda(monkeypatch, error):
@@ -108,7 +118,7 @@ def test_gpus_are_counted_by_their_device_files_or_else_by_nvidia_smi(monkeypatc
 def test_the_option_takes_the_first_of_the_visible_gpus(monkeypatch, wanted, expected):
     working_cuda(monkeypatch, 3)
     monkeypatch.setenv(VISIBLE, "GPU-c,GPU-a,GPU-b")
-    execution = with_working_gpus(Execution(gpus=wanted))
+    execution = chosen(Execution(gpus=wanted))
     assert (execution.device, execution.gpu_names) == ("cuda", expected)
 
 
@@ -236,7 +246,7 @@ def test_the_advised_build_fits_the_card_and_the_driver(monkeypatch, tmp_path, e
     failing_cuda(monkeypatch, error)
     install_nvidia_smi(monkeypatch, tmp_path, capability=capability)
     with pytest.raises(ConfigError) as raised:
-        with_working_gpus(Execution(gpus="all"))
+        chosen(Execution(gpus="all"))
     assert re.findall(r"whl/(\w+)", str(raised.value)) == builds
 
 
@@ -250,20 +260,20 @@ def test_several_mig_slices_are_rejected_instead_of_staying_idle(monkeypatch, tm
     working_cuda(monkeypatch, 1)
     set_variables(monkeypatch, f"{VISIBLE}={visible}" if visible else "")
     if expected:
-        assert with_working_gpus(Execution(gpus="all")).gpu_names == expected
+        assert chosen(Execution(gpus="all")).gpu_names == expected
     else:
         with pytest.raises(ConfigError, match="MIG"):
-            with_working_gpus(Execution(gpus="all"))
+            chosen(Execution(gpus="all"))
 
 
 def test_on_rocm_gpus_are_chosen_by_the_variable_that_each_process_gets(monkeypatch):
     working_cuda(monkeypatch, 2)
     monkeypatch.setattr(torch.version, "hip", "7.0.0")
     monkeypatch.setenv(VISIBLE, "2,3")
-    assert with_working_gpus(Execution(gpus="all")).gpu_names == ("2", "3")
+    assert chosen(Execution(gpus="all")).gpu_names == ("2", "3")
     monkeypatch.setenv("HIP_VISIBLE_DEVICES", "2,3")
     with pytest.raises(ConfigError, match="HIP_VISIBLE_DEVICES"):
-        with_working_gpus(Execution(gpus="all"))
+        chosen(Execution(gpus="all"))
 
 
 STUDY_SCRIPT = SimpleNamespace(__name__="sparsity", main=partial(run_study, sparsity.STUDY, ""))

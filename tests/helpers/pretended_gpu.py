@@ -290,6 +290,14 @@ def seed(number):
         raise RuntimeError("a seed cannot be set while a graph is recorded")
 
 
+def exchange_device(number):
+    if number < 0:
+        return -1
+    before = torch.cuda.current_device()
+    torch.cuda.set_device(number)
+    return before
+
+
 IN_PLACE = {
     "is_available": lambda: True,
     "device_count": lambda: 1,
@@ -297,6 +305,8 @@ IN_PLACE = {
     "get_device_name": lambda device=None: NAME,
     "get_device_properties": lambda device=None: SimpleNamespace(name=NAME, total_memory=12 * 2**30, major=7, minor=5),
     "set_device": lambda device: None,
+    "_exchange_device": exchange_device,
+    "_maybe_exchange_device": lambda number: None,
     "Stream": Stream,
     "stream": lambda stream: during(stream=stream or NOW.stream),
     "current_stream": lambda device=None: NOW.stream,

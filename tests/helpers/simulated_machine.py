@@ -116,7 +116,8 @@ def simulated_machine():
         raise RuntimeError(too_old if devices.visible else "No CUDA GPUs are available")
 
     count = int(os.environ.get("SIMULATED_GPUS", "1"))
-    cards = [f"{gpu}, [N/A], 0, 0, 1, Default, simulated" for gpu in range(count) if os.environ.get("SIMULATED_SMALL")]
+    mebibytes = 1 if os.environ.get("SIMULATED_SMALL") else 81920
+    cards = [f"{gpu}, [N/A], 0, 0, {mebibytes}, Default, simulated" for gpu in range(count)]
     cuda = {
         "device_count": lambda: len(devices.visible),
         "current_device": lambda: devices.current,

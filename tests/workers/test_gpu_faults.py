@@ -129,17 +129,23 @@ def test_a_model_can_read_the_older_tf32_switches_and_the_users_own_are_restored
     assert tf32_settings() == original
 
 
-def test_a_numbered_gpu_is_current_during_the_run(simulated_gpu):
-    current, during = [0], set()
+def test_a_numbered_gpu_is_current_during_the_run_and_no_other_is_opened(simulated_gpu):
+    current, during, opened = [0], set(), set()
+
+    def select(device):
+        current.append(device if isinstance(device, int) else device.index)
+        opened.add(current[-1])
+
     two_gpus = {
         "device_count": lambda: 2,
         "current_device": lambda: current[-1],
-        "set_device": lambda device: current.append(device if isinstance(device, int) else device.index),
+        "set_device": select,
+        "_maybe_exchange_device": current.append,  # which opens no context
     }
     with patch.multiple(torch.cuda, **two_gpus):
         watch = lambda rows: during.add(current[-1])  # noqa: E731
         train(DPSGD(line(2)), "logistic", digits(), epochs=1, device="cuda:1", on_record=watch)
-        assert (during, current[-1]) == ({1}, 0)
+        assert (during, opened, current[-1]) == ({1}, {1}, 0)
         with patch.object(torch.backends, "cudnn", SimpleNamespace()):
             prepare_device("cuda:1", deterministic=False)
         assert current[-1] == 1
