@@ -9,7 +9,7 @@ from aldsgd.method.checks import checked
 from aldsgd.support.errors import ConfigError
 from baselines.related.downpour import Downpour
 from experiments.running.configuration import RunConfig
-from tests.asynchronous.test_virtual_time import trainer
+from tests.helpers.virtual_time import trainer
 
 UNEVEN = dict(times="lognormal", stragglers=2, slowdown=3.0, latency=2e-3, momentum=0.0)
 

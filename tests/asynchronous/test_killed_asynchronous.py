@@ -10,7 +10,7 @@ from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from tests.helpers import warm
 from tests.helpers.killed_run import RUNS, logged
-from tests.training.test_resumed import ROOT, rows_of
+from tests.helpers.resumed_runs import ROOT, rows_of
 
 #: Gradients that a worker which nothing slows takes in an epoch, and epochs between checkpoints.
 STEPS, EVERY = 10, 2

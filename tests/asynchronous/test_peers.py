@@ -12,8 +12,8 @@ from aldsgd.network.clocks import Clock
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import trainer_for
 from experiments.running.configuration import RunConfig
-from tests.asynchronous.test_virtual_time import BASE, DATA
 from tests.helpers.processes import launch
+from tests.helpers.virtual_time import BASE, DATA
 
 
 @pytest.mark.long

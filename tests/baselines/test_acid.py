@@ -11,8 +11,8 @@ from aldsgd.graphs import complete, ring
 from aldsgd.support.errors import ConfigError
 from baselines.related.acid import A2CiD2, constants
 from experiments.running.configuration import RunConfig
-from tests.asynchronous.test_virtual_time import BASE, Plain, trainer
 from tests.helpers.crashing import crash
+from tests.helpers.virtual_time import BASE, Plain, trainer
 
 UNEVEN = dict(times="lognormal", stragglers=2, slowdown=3.0, latency=2e-3)
 

@@ -4,10 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from aldsgd.graphs.links import Link
 from aldsgd.method.codecs import InBlocks, Sparse, SparseLevels
-from aldsgd.method.iteration import started
-from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
@@ -17,19 +14,8 @@ from baselines.related.sparseloco import SparseLoCo
 from baselines.related.streaming_diloco import StreamingDiLoCo
 from baselines.single import Single
 from experiments.running.configuration import RunConfig
-from tests.baselines.test_local_steps import CLOSE, SLOWLY, same
+from tests.helpers.local_steps import CLOSE, SLOWLY, bytes_a_step, same
 from tests.helpers.quadratics import Quadratics, end, random_graph, walk
-
-
-def bytes_a_step(algorithm, steps, numbers=100):
-    """Bytes that all workers have sent after each step."""
-    state = started(algorithm, torch.zeros(algorithm.n, numbers), (numbers,))
-    lengths = {name: (getattr(state, name).shape[1], 4) for name in ("x", *algorithm.state)}
-    meter, found = Meter(lengths, algorithm.n, Link()), []
-    for t in range(steps):
-        meter.count(algorithm.step(t))
-        found.append(meter.bytes)
-    return np.diff(found, prepend=0).tolist()
 
 
 @pytest.mark.parametrize("delay, keep", [(0, 0.0), (1, 0.5), (1, 0.2)])

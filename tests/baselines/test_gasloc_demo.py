@@ -15,8 +15,7 @@ from baselines.related.demo import DeMo
 from baselines.related.gasloc import GASLoC
 from baselines.related.local_sgd import LocalSteps
 from baselines.related.outer_step import DiLoCo, OuterStep
-from tests.baselines.test_few_bytes import bytes_a_step
-from tests.baselines.test_local_steps import CLOSE, SLOWLY, same
+from tests.helpers.local_steps import CLOSE, SLOWLY, bytes_a_step, same
 from tests.helpers.quadratics import Quadratics, end, walk
 
 

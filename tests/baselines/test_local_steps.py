@@ -6,9 +6,8 @@ import pytest
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs.links import AllReduce as Mean
-from aldsgd.graphs.links import Link
 from aldsgd.graphs.schedules import drawn, hypercube
-from aldsgd.method.step import ALONE, Meter
+from aldsgd.method.step import ALONE
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from baselines.allreduce import AllReduce
@@ -28,25 +27,11 @@ from experiments.running.configuration import RunConfig, from_record
 from experiments.running.run_options import configuration, run_parser
 from tests.helpers import reference
 from tests.helpers.calling import SHORT, call
+from tests.helpers.local_steps import CLOSE, SLOWLY, same, spent
 from tests.helpers.quadratics import Quadratics, end, gossip, random_graph, walk
 
 # The transcriptions of the equations use equal weights.
 pytestmark = pytest.mark.filterwarnings("ignore:.*may diverge")
-
-CLOSE = dict(rtol=0, atol=1e-12)
-SLOWLY = dict(schedule="cosine", warmup=3)
-
-
-def same(problem):
-    """A common start."""
-    return np.tile(problem.start[:1], (len(problem.start), 1))
-
-
-def spent(algorithm, steps, numbers=100):
-    meter = Meter({name: (numbers, 4) for name in ("x", *algorithm.state)}, algorithm.n, Link())
-    for t in range(steps):
-        meter.count(algorithm.step(t))
-    return meter.bytes
 
 
 # Local steps

@@ -12,7 +12,7 @@ from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
 from baselines.related.relaysgd import RelaySGD, spanning_tree
 from experiments.running.configuration import RunConfig
-from tests.baselines.test_local_steps import CLOSE, SLOWLY, spent
+from tests.helpers.local_steps import CLOSE, SLOWLY, spent
 from tests.helpers.quadratics import Quadratics, end, walk
 
 

@@ -9,14 +9,7 @@ from scipy.sparse import csr_matrix
 from aldsgd.data.datasets import Data
 from aldsgd.data.heterogeneity import label_noise
 from aldsgd.support.errors import ConfigError
-
-
-def arrays(train=40, test=20, classes=4, shape=(3, 4, 5), seed=0):
-    rng = np.random.default_rng(seed)
-    return [
-        rng.integers(0, 256, (train, *shape), dtype=np.uint8), np.arange(train) % classes,
-        rng.integers(0, 256, (test, *shape), dtype=np.uint8), np.arange(test) % classes,
-    ]  # fmt: skip
+from tests.helpers.small_data import arrays
 
 
 def test_from_arrays_takes_numpy_and_tensors_and_computes_channel_statistics():

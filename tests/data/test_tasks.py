@@ -24,15 +24,9 @@ from aldsgd.workers import models
 from aldsgd.workers.flat_models import lent
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
+from tests.helpers.small_data import regression, sequences, small_model
 
 N = 4
-
-
-def regression(outputs: int = 1, shift: float = 0.0) -> Data:
-    rng = np.random.default_rng(0)
-    x = rng.normal(size=(250, 5))
-    y = np.tanh(x @ rng.normal(size=(5, outputs))) + 0.05 * rng.normal(size=(250, outputs)) + shift
-    return Data.from_arrays(x[:160], y[:160], x[160:], y[160:])
 
 
 def rmse_of(y, outputs) -> float:
@@ -40,23 +34,11 @@ def rmse_of(y, outputs) -> float:
     return np.sqrt(mean_squared_error(y, outputs, multioutput="raw_values")).mean()
 
 
-def sequences(per_token: bool) -> Data:
-    rng = np.random.default_rng(1)
-    x = rng.integers(0, 6, (250, 9))
-    y = (np.cumsum(x, axis=1) % 3) if per_token else (x == 2).sum(axis=1).clip(0, 2)
-    return Data.from_arrays(x[:160], y[:160], x[160:], y[160:])
-
-
 def writing(folder, words=("abc", "bca", "dad", "éa\n")) -> str:
     """A text whose next letter can be learnt: words of a few kinds in any order."""
     rng = np.random.default_rng(2)
     (folder / "text.txt").write_text(" ".join(rng.choice(words, 2500)), encoding="utf-8")
     return f"text:{folder / 'text.txt'}"
-
-
-def small_model(data: Data) -> nn.Module:
-    name = "mlp" if data.vocabulary is None else "gru"
-    return models.build(name, data.outputs, data.shape, data.task, data.vocabulary)
 
 
 def every_model(result):

@@ -20,7 +20,7 @@ from experiments.report.paper.main_result import preregistered_rows
 from experiments.study.catalogue import load_study
 from experiments.tools import pack
 from tests.helpers.calling import call
-from tests.records.test_shared_results import finish
+from tests.helpers.shared_results import finish
 
 ROOT = Path(__file__).resolve().parents[2]
 NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"

@@ -17,7 +17,7 @@ from experiments.running.options import Execution, may_use_all_cores
 from experiments.running.placement import Job, place
 from experiments.shared.scales import MID, PAPER_CIFAR10, SMOKE
 from tests.helpers.calling import call
-from tests.workers.test_fused import needs_compiler
+from tests.helpers.fused_engine import needs_compiler
 
 
 def job_of(config, **fields):

@@ -28,9 +28,8 @@ from aldsgd.training.samples import Samples
 from experiments import run
 from experiments.running.configuration import RunConfig
 from experiments.running.record import graph_of
-from tests.files.test_graph_input import WORDS, shortened
-from tests.graphs.test_graphs import assert_matchings
 from tests.helpers.calling import SHORT, call
+from tests.helpers.graph_cases import WORDS, assert_matchings, shortened
 
 pytestmark = pytest.mark.filterwarnings("ignore:the graph's file")
 

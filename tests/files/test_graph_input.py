@@ -26,11 +26,7 @@ from aldsgd.graphs import (
     torus,
 )
 from aldsgd.support.errors import ConfigError
-from tests.graphs.test_graphs import assert_matchings
-
-
-def shortened(value) -> str:
-    return value[:20] if isinstance(value, str) else ""
+from tests.helpers.graph_cases import WORDS, assert_matchings, shortened
 
 
 @pytest.mark.parametrize(
@@ -170,31 +166,6 @@ def test_families_refuse_what_is_no_count(family):
 
 
 # Anything a user may type: a graph, or one sentence.
-
-WORDS = st.sampled_from(
-    ["paper", "matcha", "ring", "line", "star", "complete", "exponential", "torus", "erdos_renyi", "geometric", "file"]
-    + [
-        ":",
-        "x",
-        "#",
-        " ",
-        "\n",
-        "A",
-        "100",
-        "53.8",
-        "0.4",
-        "4",
-        "4x4",
-        "0",
-        "-1",
-        "nan",
-        "inf",
-        "1e9",
-        "9" * 20,
-        "n",
-        "\0",
-    ]
-)
 
 
 @pytest.mark.long

@@ -121,18 +121,6 @@ def test_an_error_cell_that_decides_about_an_edge_is_rejected(text, read):
         read(text)
 
 
-@pytest.mark.parametrize("row", [0, 1])
-def test_an_error_cell_in_a_workbook_is_rejected(row, tmp_path):
-    book = pytest.importorskip("openpyxl").Workbook()
-    rows = [[0, 1], [1, 2], [2, 3], [3, 0]]
-    rows[row][0] = "#REF!"
-    for cells in (["source", "target"], *rows):
-        book.active.append(cells)
-    book.save(tmp_path / "graph.xlsx")
-    with pytest.raises(ConfigError, match=f"cell A{row + 2} in"):
-        Topology.from_file(tmp_path / "graph.xlsx")
-
-
 @pytest.mark.parametrize(
     "text",
     [

@@ -18,8 +18,8 @@ from aldsgd.data.datasets import load
 from aldsgd.files import images as image_files
 from aldsgd.files.loading import CONTEXT
 from aldsgd.support.errors import ConfigError
-from tests.data.test_datasets import arrays
 from tests.helpers.public_sets import accept_any_images
+from tests.helpers.small_data import arrays
 
 
 @pytest.fixture(autouse=True)

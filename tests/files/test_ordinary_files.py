@@ -21,14 +21,6 @@ def test_an_error_cell_is_rejected_with_its_address(tmp_path):
             read(path)
 
 
-def test_a_comment_names_the_columns_only_on_request(tmp_path):
-    (path := tmp_path / "a.csv").write_text("# Generated, synthetic\n" + "".join(f"{i}.5,{i % 2}\n" for i in range(50)))
-    with pytest.raises(ConfigError, match="--header, or --no-header"):
-        load(f"table:{path}")
-    assert "Generated" in str(load(f"table:{path}", no_header=False))
-    assert "Generated" not in str(load(f"table:{path}", no_header=True))
-
-
 @pytest.mark.filterwarnings("ignore:the graph's file")
 @pytest.mark.parametrize("separator", " ,")
 @pytest.mark.parametrize(

@@ -28,30 +28,7 @@ from aldsgd.graphs import (
     torus,
 )
 from aldsgd.graphs.paper import MATCHA
-
-LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
-
-
-@st.composite
-def simple_graphs(draw, most=12):
-    """(n, edges): any simple graph, edges in any order and direction."""
-    n = draw(st.integers(1, most))
-    pairs = [(i, j) for i in range(n) for j in range(i)]
-    edges = draw(st.lists(st.sampled_from(pairs), unique=True)) if pairs else []
-    flips = draw(st.lists(st.booleans(), min_size=len(edges), max_size=len(edges)))
-    return n, [edge[::-1] if flip else edge for edge, flip in zip(edges, flips, strict=True)]
-
-
-def normal(edges):
-    return sorted(tuple(sorted(edge)) for edge in edges)
-
-
-def assert_matchings(matchings, edges):
-    """Each matching touches a worker once at most, and together they hold every edge exactly once."""
-    for matching in matchings:
-        touched = [worker for edge in matching for worker in edge]
-        assert len(touched) == len(set(touched)) > 0
-    assert normal(edge for matching in matchings for edge in matching) == normal(edges)
+from tests.helpers.graph_cases import LEVELS, assert_matchings, normal, simple_graphs
 
 
 def coloured(topology):

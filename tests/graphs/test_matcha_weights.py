@@ -22,8 +22,7 @@ from aldsgd.graphs.weights import (
     rho,
 )
 from aldsgd.support.errors import ConfigError
-from tests.graphs.test_graphs import LEVELS, simple_graphs
-from tests.graphs.test_weights import TWO_ISLANDS
+from tests.helpers.graph_cases import LEVELS, TWO_ISLANDS, simple_graphs
 
 
 @pytest.fixture(autouse=True)

@@ -20,10 +20,7 @@ from aldsgd.graphs.weights import (
     rho,
 )
 from aldsgd.support.errors import ConfigError
-from tests.graphs.test_graphs import LEVELS, simple_graphs
-
-TWO_ISLANDS = Topology.from_edges(5, [(0, 1), (1, 2), (3, 4)], "islands")
-
+from tests.helpers.graph_cases import LEVELS, simple_graphs
 
 # Fixed matrices
 

@@ -23,11 +23,8 @@ from aldsgd.own_loop.one_worker import Alone
 from aldsgd.workers.torch_optimizer import followed
 from baselines.related.exact_diffusion import ExactDiffusion
 from tests.helpers import launched
-from tests.training.test_plain_torch import INPUTS, LABELS
-
-
-def wrapped(optimizer, model, algorithm=None):
-    return DecentralizedOptimizer(optimizer, model, algorithm or AllReduce(1))
+from tests.helpers.small_data import INPUTS, LABELS
+from tests.helpers.wrapped_optimizer import wrapped
 
 
 class Sharp(torch.optim.SGD):

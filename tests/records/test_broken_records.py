@@ -12,7 +12,7 @@ from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
 from experiments import run
 from tests.helpers.calling import SHORT, call
-from tests.records.test_records import CONFIG, ENVIRONMENT, epoch_rows, python, record, snapshot
+from tests.helpers.stored_runs import CONFIG, ENVIRONMENT, epoch_rows, python, record, snapshot
 
 
 def leave_unfinished(store):

@@ -16,7 +16,7 @@ from experiments import run
 from experiments.tools import compare
 from figures.worker_curves import logs_outside_experiments
 from tests.helpers.calling import call
-from tests.records.test_records import CONFIG, ROOT, record
+from tests.helpers.stored_runs import CONFIG, ROOT, record
 
 
 @pytest.fixture(scope="module")

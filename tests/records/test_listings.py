@@ -26,7 +26,7 @@ from aldsgd.theory import records
 from experiments.cli.run_lists import plan_command
 from experiments.running.configuration import RunConfig
 from experiments.study.catalogue import listed_study
-from tests.records.test_records import CONFIG, record
+from tests.helpers.stored_runs import CONFIG, record
 
 
 def test_a_command_is_said_as_it_can_be_typed(tmp_path, monkeypatch):

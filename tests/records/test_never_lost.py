@@ -28,7 +28,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.tools import pack
 from tests.helpers.calling import call, files
 from tests.helpers.faulty_disk import failing
-from tests.records.test_records import CONFIG, record
+from tests.helpers.stored_runs import CONFIG, record
 
 #: Experiment -> its methods. The two share the runs of D-PSGD.
 METHODS = {"first": ("dpsgd", "matcha"), "second": ("dpsgd",)}

@@ -16,7 +16,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.faulty_disk import failing
-from tests.records.test_records import CONFIG, ENVIRONMENT, record, snapshot
+from tests.helpers.stored_runs import CONFIG, ENVIRONMENT, record, snapshot
 
 pytestmark = pytest.mark.filterwarnings(
     "ignore:.*no longer holds the numbers", "ignore:.*is damaged or gone", "ignore:.*is not read without"

@@ -23,44 +23,13 @@ from aldsgd.training.resuming import migrations as identity
 from aldsgd.training.resuming.migrations import exchanges_hash
 from baselines import dpsgd
 from experiments.running.configuration import from_record
+from tests.helpers.stored_runs import CONFIG, ENVIRONMENT, ROOT, epoch_rows, python, record, snapshot
 
 pytestmark = pytest.mark.filterwarnings(
     "ignore:.*no longer holds the numbers", "ignore:.*is damaged or gone", "ignore:.*is not read without"
 )
 
-ROOT = Path(__file__).resolve().parents[2]
-CONFIG = {"dataset": "digits", "method": "dpsgd", "lr": 0.4, "lr_drops": [[100, 0.1]], "augment": False,
-          "graph": "paper:53.8", "budget": None, "seed": 0}  # fmt: skip
-ENVIRONMENT = {"commit": "abc", "clean": True}
 COLUMNS = columns()
-
-
-def epoch_rows(epoch, workers=2):
-    rows = [
-        {
-            "epoch": epoch,
-            "step": 7 * epoch,
-            "worker": i,
-            "train_loss": 1 / 3 + i,
-            "test_accuracy": 0.1 * epoch,
-        }
-        for i in range(workers)
-    ]
-    network = {"epoch": epoch, "step": 7 * epoch, "train_loss": 0.5, "worst_accuracy": 0.1 * epoch,
-               "consensus_distance": 1e-17 * math.pi, "logical_bytes": 2**40 * epoch, "rounds": 3 * epoch,
-               "seconds_compute": 0.25 * epoch}  # fmt: skip
-    return [*rows, network]
-
-
-def record(store, config=CONFIG, epochs=2):
-    with store.writer(config, ENVIRONMENT) as writer:
-        for epoch in range(1, epochs + 1):
-            writer.append(epoch_rows(epoch))
-        return writer.finish({"note": "done"})
-
-
-def snapshot(folder):
-    return {path.name: path.read_bytes() for path in Path(folder).glob("*")}
 
 
 def test_round_trip(tmp_path):
@@ -249,11 +218,6 @@ def test_folder_that_cannot_be_written(tmp_path):
 def test_check_writable_leaves_nothing(tmp_path):
     RunStore(tmp_path).check_writable()
     assert list((tmp_path / "runs").iterdir()) == []
-
-
-def python(code):
-    root = ROOT
-    return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, cwd=root)
 
 
 def test_environment_needs_no_torch():

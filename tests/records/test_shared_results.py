@@ -1,7 +1,6 @@
 """Results that several jobs, users or machines add to: seeds add up, but never across different data or settings."""
 
 import fcntl
-import json
 import zipfile
 from concurrent.futures import ThreadPoolExecutor
 
@@ -18,20 +17,10 @@ from experiments.report.selections import rows_of
 from experiments.study.listed import results_of
 from experiments.tools.pack import add, pack
 from tests.helpers.permissions import as_ordinary_user
-from tests.records.test_records import CONFIG, record
+from tests.helpers.shared_results import finish
+from tests.helpers.stored_runs import CONFIG, record
 
 METHODS = {"D-PSGD": "dpsgd", "MATCHA": "matcha"}
-
-
-def finish(root, config, data="a" * 16, **extra):
-    """Record a run whose data has this hash."""
-    store = RunStore(root)
-    if store.load(config) is None:
-        record(store, config)
-        path = store.folder / f"{store.stem(config)}.json"
-        stored = json.loads(path.read_text())
-        path.write_text(json.dumps(stored | {"extra": {"content": {"data": data}, **extra}}))
-    return store.load(config)
 
 
 def job(root, seed, data="a" * 16, extra=None, **changes):

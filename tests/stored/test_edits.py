@@ -14,7 +14,7 @@ from aldsgd.tracking import certified, source
 from experiments import run
 from experiments.running.versions import unedited
 from tests.helpers.calling import call
-from tests.stored.test_runs import LINE, RELEASED
+from tests.helpers.released import LINE, RELEASED
 
 EDIT = {
     "aldsgd/al_dsgd.py": b"ALDSGD.step = lambda self, t: self.core.step(t)\n",

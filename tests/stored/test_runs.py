@@ -38,10 +38,10 @@ from aldsgd.training.resuming.checkpoint import Checkpoints
 from experiments import convergence, quickstart, run
 from experiments.tools import pack
 from tests.helpers.calling import call
+from tests.helpers.fused_engine import needs_compiler
+from tests.helpers.released import LINE, RELEASED
 from tests.helpers.studies import run_study
-from tests.workers.test_fused import needs_compiler
 
-RELEASED = Path(__file__).parents[1] / "released"
 RESULTS = RELEASED.parents[1] / "results"
 #: Commit: runs that its store holds, and those of the quickstart.
 STORED = {
@@ -55,10 +55,6 @@ STORED = {
 }
 COMMITS = (*STORED,)
 DATA = load("digits").subset(128, 32)
-LINE = (
-    "--graph ring --workers 4 --model logistic --train-images 128 --test-images 32 --batch 8 --lr 0.1 --epochs 5 "
-    "--checkpoint-every 3 --seeds 0 --threads 1 --quiet"
-)
 #: (commit, method and key, options beside LINE); the first commit tested with re-estimated statistics by default.
 CONTINUED = [
     ("0a09309", "aldsgd-62f7ff476701", "--method aldsgd --batchnorm reestimated"),

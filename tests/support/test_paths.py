@@ -17,7 +17,7 @@ from baselines.dpsgd import DPSGD
 from experiments.report.selections import select
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution, Parser
-from tests.records.test_records import CONFIG, record
+from tests.helpers.stored_runs import CONFIG, record
 
 
 @pytest.fixture(autouse=True)

@@ -11,7 +11,6 @@ import pytest
 import torch
 
 from aldsgd.data.datasets import load
-from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.training.resuming.migrations import agreed
@@ -19,16 +18,13 @@ from aldsgd.training.trainer import Trainer
 from baselines import dpsgd
 from experiments.running.configuration import RunConfig
 from tests.helpers.crashing import Crash, crash
+from tests.helpers.resumed_runs import without_clocks
 
 
 def trainer(**changes):
     config = RunConfig(model="resnet_small", train_images=256, test_images=100, bn_images=64, lr=0.1).but(**changes)
     data = load(config.dataset).subset(config.train_images, config.test_images)
     return Trainer(config.algorithm(2), config.build(data), data, config.settings())
-
-
-def without_clocks(rows):
-    return [{name: value for name, value in row.items() if name not in CLOCK_COLUMNS} for row in rows]
 
 
 #: What a run remembers besides models and momentum: rows, numbers, so many of them and one for each tensor, a centre.
@@ -317,12 +313,6 @@ WORKERS = {
     "another dtype": first_worker(lambda own: {**own, "x": own["x"].double()}),
     "another name": first_worker(lambda own: {f"the {name}": tensor for name, tensor in own.items()}),
 }
-
-
-@pytest.mark.long
-def test_what_was_stopped_goes_on_to_the_rows_of_a_whole_run(tmp_path, whole_rows):
-    started(tmp_path / "run")
-    assert without_clocks(trainer(epochs=4).run(checkpoints=tmp_path / "run").rows) == whole_rows
 
 
 @pytest.fixture(scope="module")

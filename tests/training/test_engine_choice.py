@@ -16,7 +16,7 @@ from aldsgd.engines.layers import as_sequential
 from aldsgd.graphs import ring
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import engines, models
-from tests.workers.test_fused import Viewed, needs_compiler
+from tests.helpers.fused_engine import Viewed, needs_compiler
 
 GENERATOR = torch.Generator().manual_seed(0)
 IMAGES, LABELS = torch.randn(160, 3, 8, 8, generator=GENERATOR), torch.randint(10, (160,), generator=GENERATOR)

@@ -21,7 +21,7 @@ from experiments.running.options import Execution
 from experiments.running.placement import Placement
 from tests.helpers.calling import call
 from tests.helpers.crashing import crash
-from tests.training.test_checkpoint import without_clocks
+from tests.helpers.resumed_runs import without_clocks
 
 WORDS = ("--workers", 4, "--epochs", 4, "--lr", 0.1, "--batch", 8, "--checkpoint-every", 1, "--quiet")
 DRAWN = """

@@ -26,7 +26,7 @@ from baselines.related.choco import CHOCO
 from baselines.related.local_sgd import LocalSteps
 from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
-from tests.training.test_training import small_digits
+from tests.helpers.small_data import small_digits
 
 DATA = small_digits()
 

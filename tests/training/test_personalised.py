@@ -20,9 +20,8 @@ from baselines.single import Single
 from experiments import run
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
-from tests.data.test_tasks import regression, sequences, small_model
 from tests.helpers.calling import SHORT, call
-from tests.training.test_training import digits_mlp
+from tests.helpers.small_data import digits_mlp, regression, sequences, small_model
 
 SKEWED = dict(epochs=2, lr=0.1, split="dirichlet", dirichlet_alpha=0.3, precision="float64")
 

@@ -34,9 +34,8 @@ from aldsgd.network.clocks import Clock
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train, trainer_for
 from aldsgd.workers.saved_models import fitted
+from tests.helpers.small_data import INPUTS, LABELS
 
-INPUTS = torch.randn(48, 4, generator=torch.Generator().manual_seed(0))
-LABELS = torch.randint(3, (48,), generator=torch.Generator().manual_seed(1))
 DATA = Data.from_arrays(INPUTS, LABELS, INPUTS, LABELS)
 
 

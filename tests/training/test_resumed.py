@@ -1,8 +1,5 @@
 """What was stopped or killed goes on to the rows of a whole run, also between processes."""
 
-import csv
-from pathlib import Path
-
 import numpy as np
 import pytest
 
@@ -16,18 +13,9 @@ from experiments.running.options import Execution
 from tests.helpers import launched, warm
 from tests.helpers.crashing import crash
 from tests.helpers.killed_run import RUN, RUNS
-from tests.training.test_checkpoint import without_clocks
+from tests.helpers.resumed_runs import ROOT, rows_of, without_clocks
 
 pytestmark = pytest.mark.long
-
-ROOT = Path(__file__).resolve().parents[2]
-
-
-def rows_of(results):
-    """The rows of the one run in a results folder, without clocks, as text."""
-    (path,) = (results / "runs").glob("*.csv")
-    with open(path, newline="") as file:
-        return without_clocks(csv.DictReader(file))
 
 
 #: Of every run: a checkpoint every two epochs.

@@ -24,7 +24,7 @@ from aldsgd.workers.virtual_workers import Workers
 from experiments.running.configuration import RunConfig
 from tests.helpers.crashing import Crash
 from tests.helpers.pretended_gpu import pretended
-from tests.training.test_checkpoint import without_clocks
+from tests.helpers.resumed_runs import without_clocks
 
 DATA = load("digits").subset(128, 32)
 #: Two epochs of four steps.
@@ -181,7 +181,7 @@ def test_a_signal_during_an_evaluation_abandons_it(tmp_path, monkeypatch):
 
     with monkeypatch.context() as patch, pytest.raises(Stopped, match="before the evaluation of epoch 1 of 2"):
         patch.setattr("aldsgd.workers.evaluation.TEST_BATCH", 4)
-        patch.setattr(Stepper, "checked", True)  # the check also evaluates
+        patch.setattr(Stepper, "has_checked_engine", True)  # the check also evaluates
         patch.setattr(Workers, "outputs", signalling)
         make().run(checkpoints=tmp_path)
     assert len(calls) == 1
@@ -205,7 +205,7 @@ def test_the_time_limit_stops_within_an_epoch(tmp_path, clock):
 
 def test_an_evaluation_longer_than_the_time_limit_is_finished_by_the_next_call(tmp_path, clock, monkeypatch):
     outputs = Workers.outputs
-    monkeypatch.setattr(Stepper, "checked", True)  # the check also evaluates
+    monkeypatch.setattr(Stepper, "has_checked_engine", True)  # the check also evaluates
     monkeypatch.setattr(Workers, "outputs", lambda *given: clock.insert(0, clock[0] + 100) or outputs(*given))
     for where in ("before the evaluation of epoch 1", "after epoch 1 of 2"):
         with pytest.raises(TimeUp, match=where):

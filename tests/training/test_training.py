@@ -21,29 +21,17 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers, initial_model
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
 from baselines.matcha import MATCHA
 from baselines.single import Single
 from tests.helpers import reference
-
-
-def small_digits() -> Data:
-    return load("digits").subset(320, 100)
-
-
-def digits_mlp() -> nn.Module:
-    return models.mlp(10, (1, 8, 8))
+from tests.helpers.small_data import digits_mlp, small_digits, with_batchnorm
 
 
 def with_dropout() -> nn.Module:
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 32), nn.ReLU(), nn.Dropout(0.5), nn.Linear(32, 10))
-
-
-def with_batchnorm() -> nn.Module:
-    return nn.Sequential(nn.Conv2d(1, 4, 3), nn.BatchNorm2d(4), nn.ReLU(), nn.Flatten(), nn.Linear(144, 10))
 
 
 def rows_without_clocks(result) -> str:

@@ -8,8 +8,8 @@ from torch.nn import functional as F
 
 from aldsgd import ConfigError
 from tests.helpers import launched
-from tests.own_loop.test_loops_of_users import wrapped
-from tests.training.test_plain_torch import INPUTS, LABELS
+from tests.helpers.small_data import INPUTS, LABELS
+from tests.helpers.wrapped_optimizer import wrapped
 
 
 def test_a_part_of_a_model_is_no_model():

@@ -15,7 +15,7 @@ from aldsgd.engines.products import Products
 from aldsgd.graphs import ring
 from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers
-from tests.workers.test_fused import needs_compiler
+from tests.helpers.fused_engine import needs_compiler
 
 
 def random_batches(workers, shape, size=16):

@@ -29,7 +29,7 @@ from baselines.single import Single
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from experiments.shared.scales import PAPER_CIFAR10
-from tests.training.test_training import small_digits, with_batchnorm
+from tests.helpers.small_data import small_digits, with_batchnorm
 
 
 def test_evaluation_counts_what_a_plain_loop_counts():

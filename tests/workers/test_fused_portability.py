@@ -10,7 +10,7 @@ import pytest
 from aldsgd import ConfigError
 from aldsgd.engines.fused import compiler
 from aldsgd.engines.fused.trial import run_trial
-from tests.workers.test_fused import needs_compiler
+from tests.helpers.fused_engine import needs_compiler
 
 pytestmark = needs_compiler
 
