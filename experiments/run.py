@@ -44,17 +44,17 @@ def main(session: Session) -> None:
     methods = named_methods(sys.argv[1:])
     parser = run_parser(__doc__, [*sys.argv[1:], *(f"--method={name}" for name in methods)])
     add_tuning_options(parser)
-    accept_several(parser)
+    accept_several(parser, also=["graph"] if methods else [])
     if methods:
         parser.set_defaults(seeds=FINAL_SEEDS)
     options = parser.parse_args()
-    if options.graph:
-        complete_graph_options(options)
     if methods:
         from experiments.cli.tuned_comparison import compare_methods  # only here, since it loads matplotlib
 
         compare_methods(session, options)
         return
+    if options.graph:
+        complete_graph_options(options)
     check_without_methods(options)
     sweep = read_sweep(options)
     check_gpus(how := execution(options, OWN))

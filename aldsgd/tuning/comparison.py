@@ -3,6 +3,7 @@
 import io
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -12,16 +13,27 @@ from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
 from aldsgd.plots.widths import PAGE_WIDTH, WIDTH_RANGE
 from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import python, scalar
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.errors import ConfigError, brief, whole
 from aldsgd.support.outputs import write_beside
 from aldsgd.support.paths import user_path
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import to_latex, width_beside
 from aldsgd.tables.layouts import to_csv, to_markdown
-from aldsgd.tuning.planning import FINAL_SEEDS, TUNABLE, TUNING_SEEDS, option_names, parse_method, plan_search
+from aldsgd.training.options import TrainingOptions
+from aldsgd.tuning.planning import (
+    FINAL_SEEDS,
+    TUNABLE,
+    TUNING_SEEDS,
+    combine_problems,
+    option_names,
+    parse_method,
+    plan_search,
+    value_name,
+)
 from aldsgd.tuning.search import Scores
-from aldsgd.tuning.tables import describe_budget, describe_setting, trials_table, tuned_table
+from aldsgd.tuning.tables import main_table, search_table, trials_table, tuned_table
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -38,7 +50,7 @@ class Comparison:
 
     Attributes:
         scores: The outcome of the search.
-        runs: The logs of the final runs, as label -> seed -> run.
+        runs: The logs of the final runs, as label -> seed -> run. With several problems, a label is "METHOD (PROBLEM)".
     """
 
     scores: Scores
@@ -46,79 +58,72 @@ class Comparison:
 
     @property
     def chosen(self) -> dict[str, dict[str, Any]]:
-        """For each method, the best values of its searched options."""
+        """For each label, the best values of its searched options. A method whose trials all diverged is absent."""
         return {label: dict(point) for label, point in self.scores.chosen.items()}
 
     @property
     def frame(self) -> "pd.DataFrame":
-        """The table as numbers, indexed by method. A column such as "gain, worst" has a mean, low, high and n."""
+        """All results as numbers, indexed by method, or by problem and method if there are several problems.
 
-        return _as_frame(tuned_table(self.scores, self.runs, as_numbers=True)).set_index("method")
+        A column such as "gain, worst" has a mean, low, high and n.
+        """
+        frame = _as_frame(tuned_table(self.scores, self.runs, as_numbers=True))
+        return frame.set_index([name for name in ("problem", "method") if name in frame])
 
     @property
     def trials(self) -> "pd.DataFrame":
         """A row for each trial, with its options and its score on the validation samples."""
-
         return _as_frame(trials_table(self.scores))
 
     def plot(self, width: float = PAGE_WIDTH) -> "Figure":
-        """Draw the training curves, and the final gains over the first method. ``width`` is in inches."""
-        from aldsgd.plots import style
-        from aldsgd.plots.sheets import sheet
+        """Draw the training curves, and the final gains over the first method and AL-DSGD. ``width`` is in inches."""
+        from aldsgd.plots import sheets, style
+        from aldsgd.tuning.figure import plot_tuned
 
-        with sheet(_checked_width(width)):
-            style.lay_out(figure := self._draw())
+        with sheets.sheet(_checked_width(width)):
+            style.lay_out(figure := plot_tuned(self.scores.search, self.runs))
         return figure
 
     def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
         r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
-
-        table = tuned_table(self.scores, self.runs, for_print=True)
-        return to_latex(table, label, width_beside(_checked_width(width)))
+        return to_latex(main_table(self.scores, self.runs), label, width_beside(_checked_width(width)))
 
     def save(self, name: str | Path, width: float = PAGE_WIDTH) -> list[Path]:
-        """Write the files that the command writes, such as NAME.tex, NAME.csv and NAME.pdf, and return their paths."""
+        """Write the files that the command writes, and return their paths.
+
+        NAME.tex is the table, NAME.search.tex has the ranges and the chosen values, and NAME.csv all numbers.
+        """
+        from aldsgd.plots import sheets, style
+        from aldsgd.tuning.figure import plot_tuned
+
         stem = user_path(name)
         stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
-        from aldsgd.plots import style
-        from aldsgd.plots.sheets import sheet
-
-        with sheet(_checked_width(width)):
-            figures = style.save(self._draw(), stem)
+        with sheets.sheet(_checked_width(width)):
+            figures = style.save(plot_tuned(self.scores.search, self.runs), stem)
         texts = {
             ".tex": self.to_latex(width, label=stem.name),
+            ".search.tex": to_latex(search_table(self.scores, self.runs), f"{stem.name}.search", width_beside(width)),
             ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
             ".trials.csv": to_csv(trials_table(self.scores)),
         }
         return write_beside(stem, figures, texts)
 
     def __repr__(self) -> str:
-
-        return to_markdown(tuned_table(self.scores, self.runs))
+        return "\n\n".join(to_markdown(table(self.scores, self.runs)) for table in (main_table, search_table))
 
     def _repr_html_(self) -> str:
         from markdown_it import MarkdownIt
 
         return str(MarkdownIt("commonmark", {"html": False}).enable("table").render(repr(self)))
 
-    def _draw(self) -> "Figure":
-        from aldsgd.plots import style
-        from aldsgd.tuning.figure import plot_tuned
-
-        search = self.scores.search
-        figure = plot_tuned(self.runs)
-        style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, self.runs)}"))
-        return figure
-
 
 def _as_frame(table: Table) -> "pd.DataFrame":
     import pandas as pd
 
-    return pd.read_csv(io.StringIO(to_csv(table)), comment="#")
+    return pd.read_csv(io.StringIO(to_csv(table)), comment="#", dtype={"problem": str, "method": str})
 
 
 def _checked_width(width: float) -> float:
-
     if not (isinstance(scalar(width), int | float) and width in Range(*WIDTH_RANGE)):
         raise ConfigError(f"the width must be a number of inches from {Range(*WIDTH_RANGE)}, not {brief(width)}")
     return float(width)
@@ -157,7 +162,7 @@ def _distribute(methods: Iterable[object], shared: Mapping[str, Any]) -> list[tu
     """Return each method with its own options, and with those of the shared ones that it has."""
     found, unused = [], set(shared)
     for entry, own in map(_read_method, methods):
-        names = option_names(entry, {**shared, **own})
+        names = option_names(entry, {**shared, **own}) - ({"label"} - entry.defaults.keys())
         found.append((entry, _read_values(entry, {name: shared[name] for name in shared if name in names} | own)))
         unused -= names
     if unused:
@@ -165,16 +170,32 @@ def _distribute(methods: Iterable[object], shared: Mapping[str, Any]) -> list[tu
     return found
 
 
+def _read_problems(settings: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
+    """Return the problems of the settings that have several values: a dictionary, or a list of numbers or names."""
+    axes: dict[str, Mapping[str, Any]] = {}
+    for name, value in settings.items():
+        is_sequence = isinstance(value, list | tuple | range) or getattr(value, "ndim", None) == 1
+        if isinstance(value, Mapping):
+            axes[name] = value
+        elif is_sequence and name != "graph" and not isinstance(getattr(TrainingOptions, name, None), tuple):
+            if name != "split" or all(isinstance(each, str) for each in value):  # otherwise it is a partition
+                axes[name] = {value_name(name, each): each for each in python(value)}
+    return combine_problems(axes)
+
+
 def compare(
     methods: Sequence[Any],
     build: "Callable[[], nn.Module] | str",
     data: "Data",
     *,
-    graph: Topology | Sequence[Topology],
+    graph: Topology | Sequence[Topology] | Mapping[str, Topology | Sequence[Topology]],
     trials: int | None = None,
     validation: int | None = None,
     tuning_seeds: Sequence[int] = TUNING_SEEDS,
     seeds: Sequence[int] = FINAL_SEEDS,
+    rank_by: str = "mean",
+    folder: str | Path | None = None,
+    jobs: int | None = None,
     allow_disconnected: bool = False,
     loss: "Loss | None" = None,
     progress: bool = False,
@@ -182,21 +203,31 @@ def compare(
 ) -> Comparison:
     """Tune each method with the same number of trials, retrain its best one, and return a ``Comparison``.
 
-    This gives the numbers of ``experiments.run --methods``. It stores no runs, so it does not resume.
+    This gives the numbers of ``experiments.run --methods``.
+
+    A setting with several values, such as ``dirichlet_alpha=[0.1, 1]``, makes several problems. Each combination is
+    tuned by itself, and is a column of the table. Graphs and partitions need names: ``graph={"ring": ring(8), ...}``.
 
     Args:
         methods: Classes, or names such as "dpsgd". The first is the baseline. A pair gives a method its own options, as
             in ``(ALDSGD, {"core": "matcha", "p1": [0, 0.1]})``. One value is fixed; a list or a ``Range`` is searched.
+            It may also give the method a "label" and an "optimizer".
         build, data, loss: As in ``train``.
         graph: The communication graph, or several that rotate. It determines the number of workers.
         trials: The number of trials of each method, over the learning rate and every option that has a ``Range``. The
             default is 16 if you give any range, or a list for another option than ``lr``. Otherwise only six learning
             rates are tried. A grid that exceeds the number is sampled, like ranges: the first trial has the defaults,
-            and the others are Sobol points. AL-DSGD's coefficients range from 0 to twice their defaults, unless a
-            variant presets them, and MATCHA's budget from 0.1 to 1.
+            and the others form a Latin hypercube. AL-DSGD's coefficients range from 0 to twice their defaults, unless
+            a variant presets them, and MATCHA's budget from 0.1 to 1.
         validation: The number of training samples on which trials are evaluated. The default is a tenth.
         tuning_seeds: The seeds of each trial.
         seeds: The seeds of the final runs, which train on all samples and are evaluated on the test set.
+        rank_by: Whose final metric ranks the trials: the "mean" or "worst" worker's, or the "averaged" model's. A trial
+            that diverges with any seed loses.
+        folder: A results folder that stores each finished run. A later call trains only the runs that it lacks, and
+            those whose code, data or settings have changed.
+        jobs: Train so many runs at once, each on one thread, so that the results do not depend on this number. By
+            default, one run at a time uses all threads, which can round differently.
         allow_disconnected: Accept graphs on which the workers cannot reach consensus.
         progress: Whether to show how many runs have finished.
         **settings: Fields of ``Settings``, and options for all methods that have them. ``lr``, ``weight_decay``,
@@ -206,8 +237,9 @@ def compare(
         ConfigError: An argument is unknown or invalid.
     """
     from aldsgd.data.datasets import Data  # only here, since the command may need no torch
+    from aldsgd.network.cluster import launched
     from aldsgd.training.settings import Settings
-    from aldsgd.tuning.training import Problem, train_comparison
+    from aldsgd.tuning.training import Setup, train_comparison
 
     if not isinstance(methods, list | tuple):
         raise ConfigError(f"methods must be a list, such as [DPSGD, ALDSGD], not {brief(methods)}")
@@ -215,29 +247,34 @@ def compare(
         raise ConfigError(f"data is a {type(data).__name__}; make it by load, Data.from_arrays or Data.from_dataset")
     if "seed" in settings:
         raise ConfigError("compare repeats its runs; give seeds=[...] in place of seed")
-    common = {name: settings[name] for name in {field.name for field in fields(Settings)} - {*TUNABLE} & {*settings}}
-    if not isinstance(common.get("split", ""), str):
-        raise ConfigError("the search holds samples out, so their indices change; give split a name, not a list")
+    if jobs is not None and (whole(jobs, "jobs") < 1 or jobs > 1 and launched()[1] > 1):
+        raise ConfigError(f"jobs = {jobs} must be 1 or more, and 1 under a launcher such as torchrun")
+    of_problem = {field.name for field in fields(Settings)} - {*TUNABLE}
+    common = {name: value for name, value in settings.items() if name in of_problem}
+    if isinstance(common.get("optimizer"), Mapping | list):
+        raise ConfigError('name a method once for each optimizer, as in (DPSGD, {"optimizer": "adam"})')
+    varied = _read_problems({"graph": graph, **common})
+    by_problem = {name: common | {"graph": graph} | values for name, values in varied.items()}
+    graphs = {name: as_graphs(values.pop("graph"), allow_disconnected=True) for name, values in by_problem.items()}
     named = _distribute(methods, {name: value for name, value in settings.items() if name not in common})
     if len({entry.asynchronous for entry, _ in named}) > 1 and common.get("clock") is None:
         raise ConfigError("an asynchronous method can be compared with the others only in virtual time; give a clock")
     search = plan_search(
         named,
-        Settings(**common),
+        Settings(**next(iter(by_problem.values()))),
         samples=len(data.train_inputs),
         trials=trials,
         validation=validation,
         tuning_seeds=tuning_seeds,
         seeds=seeds,
+        rank_by=rank_by,
+        problems=varied,
     )
-    problem = Problem(
-        entries={contender.label: entry for contender, (entry, _) in zip(search.contenders, named, strict=True)},
-        build=build,
-        data=data,
-        graphs=as_graphs(graph, allow_disconnected=True),
-        allow_disconnected=allow_disconnected,
-        loss=loss,
-        settings=common,
-    )
-    scores, runs = train_comparison(search, problem, progress=progress)
-    return Comparison(scores, search.by_method(runs))
+    entries = {contender.label: entry for contender, (entry, _) in zip(search.methods, named, strict=True)}
+    store = None if folder is None else RunStore(folder)
+    setup = partial(Setup, build=build, data=data, loss=loss, allow_disconnected=allow_disconnected, store=store)
+    setups = {
+        each.key: setup(entry=entries[each.label], graphs=graphs[each.problem], settings=by_problem[each.problem])
+        for each in search.contenders
+    }
+    return Comparison(*train_comparison(search, setups, jobs=jobs, progress=progress))

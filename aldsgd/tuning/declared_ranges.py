@@ -33,12 +33,15 @@ def _passes_on(entry: Method, name: str) -> bool:
     """Return whether a user's class keeps the built-in default of an option, and also accepts another value."""
     default, other = _BUILT_IN[name].defaults[name], _BUILT_IN[name].ranges[name].high
     try:
-        return bool(_arguments(entry, {}).get(name) == default and _arguments(entry, {name: other}).get(name) == other)
+        return bool(
+            arguments_received(entry, {}).get(name) == default
+            and arguments_received(entry, {name: other}).get(name) == other
+        )
     except ConfigError:  # it sets the option itself, or would ignore it
         return False
 
 
-def _arguments(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
+def arguments_received(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
     """Build the method on a small graph, and return the arguments that its constructors get."""
     setting = Setting(workers=8, seed=0, steps_per_epoch=1, graph="ring", rate=lambda: lambda step: 1.0)
     with module_state.preserved(), warnings.catch_warnings(action="ignore"):

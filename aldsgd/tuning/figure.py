@@ -1,6 +1,7 @@
 """The figure of a tuned comparison: the training curves, and the final gains, which are too small to show in them."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -8,73 +9,117 @@ from matplotlib.figure import Figure
 
 from aldsgd.plots import source_data, style
 from aldsgd.plots.curves import aligned_curves, curve_looks, diverged, record_source, tested_on
-from aldsgd.records.runs import Run
-from aldsgd.support.errors import amount
-from aldsgd.support.statistics import paired_by_seed
+from aldsgd.plots.looks import Look
+from aldsgd.plots.sheets import narrow
 from aldsgd.tables.curves import Quantity
 from aldsgd.tables.headings import MODELS
-from aldsgd.tuning.tables import FinalRuns, final_values
+from aldsgd.tuning.search import Contender, FinalRuns, Search
+from aldsgd.tuning.tables import WORKERS, describe_budget, describe_setting, final_values, gain
 
-_WORKERS = ("mean", "worst")
+
+class _Panel(NamedTuple):
+    """The curves of one problem (label -> contender), for the mean or the worst worker or the averaged model."""
+
+    title: str
+    methods: Mapping[str, Contender]
+    model: str
 
 
-def plot_tuned(rows: FinalRuns) -> Figure:
-    """Return the curves of the mean and the worst worker, and each method's final gain over the first."""
-    baseline, runs = next(iter(rows)), [run for own in rows.values() for run in own.values()]
-    quantity = Quantity.of(runs)
-    looks, legend = curve_looks([*rows], {label: own[min(own)].config for label, own in rows.items()})
-    figure, (panels,) = style.grid(1, 3, 2.4, 1.25)
-    last_values = []
-    for axes, worker in zip(panels, _WORKERS, strict=False):
-        last_values += [
-            (label, _plot_curve(axes, label, rows[label], quantity, worker, looks[label])) for label in rows
-        ]
-        axes.set(title=MODELS[worker], xlabel="epoch", ylabel=style.verbatim(quantity.label))
-        style.epoch_axis(axes)
-    panels[1].sharex(panels[0])
-    _plot_gains(panels[2], rows, quantity, looks)
+def plot_tuned(search: Search, runs: FinalRuns) -> Figure:
+    """Return the curves, each method's final gain over the first, and each variant's over AL-DSGD.
 
-    subject = f"{quantity.label} during training, and final gain over {baseline}"
-    seeds = len(rows[baseline])
-    drawn = f"Means over {amount(seeds, 'seed')}; bars give the 95\xa0% interval of the gains, paired by seed"
-    style.heading(figure, f"{style.verbatim(subject)}\n{drawn if seeds > 1 else 'One run each, no interval'}")
-    notes = "; ".join(filter(None, (tested_on(runs), diverged(last_values))))
+    One problem has a panel for the mean and one for the worst worker. Of several, each has one panel.
+    """
+    every_run, (baseline, *others) = [run for own in runs.values() for run in own.values()], search.methods
+    quantity, problems = Quantity.of(every_run), search.problems
+    records = {each.label: runs[each.key][search.seeds[0]].config for each in search.contenders if each.key in runs}
+    looks, legend = curve_looks([*records], records)
+    panels = [_Panel(name, methods, search.rank_by) for name, methods in problems.items()]
+    if len(problems) == 1:
+        panels = [_Panel(MODELS[model], panels[0].methods, model) for model in WORKERS]
+    pairs = {f"gain over {baseline.label}": {each.label: baseline.label for each in others}}
+    for each in others:
+        if each.original not in (None, baseline.label):
+            pairs.setdefault(f"gain over {each.original}", {})[each.label] = str(each.original)
+
+    count = len(panels) + len(pairs)
+    columns = 2 if narrow() else 4 if count == 4 else 3
+    rows = -(-count // columns)
+    figure, grid = style.grid(rows, columns, 0.5 + 1.8 * rows, 1.4, across=columns)
+    for axes in grid.flat[count:]:
+        axes.remove()
+    last_values = [
+        end
+        for axes, panel in zip(grid.flat, panels, strict=False)
+        for end in _plot_curves(axes, panel, runs, quantity, looks)
+    ]
+    for axes, (title, references) in zip(grid.flat[len(panels) :], pairs.items(), strict=False):
+        _plot_gains(
+            axes, panels, {label: other for label, other in references.items() if label in looks}, runs, quantity, looks
+        )
+        axes.set_title(style.verbatim(title))
+
+    whose = f" of the {MODELS[search.rank_by]}" * (len(problems) > 1)
+    drawn = (
+        f"Lines are means over {len(search.seeds)} seeds, and bands span the seeds; bars give the 95\xa0% interval of "
+        "the gains, paired by seed"
+    )
+    subject = f"{quantity.label}{whose} during training, and final gains; the axes fit the second half of training"
+    style.heading(
+        figure, f"{style.verbatim(subject)}\n{drawn if len(search.seeds) > 1 else 'One run each, no interval'}"
+    )
+    notes = "; ".join(filter(None, (tested_on(every_run), diverged(last_values))))
     style.legend(figure, list(legend), note=notes, shown=legend.__getitem__)
+    style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, runs)}"))
     source_data.letter_panels(figure)
     return figure
 
 
-def _plot_curve(
-    axes: Axes, label: str, runs: Mapping[int, Run], quantity: Quantity, worker: str, look: style.Look
-) -> float:
-    """Draw the mean over the seeds, and return its last value."""
-    epochs, by_seed = aligned_curves(runs, quantity.columns[worker], "epochs")
-    record_source(axes, label, runs, quantity, worker, {"epoch": epochs}, by_seed)
-    means = quantity.unit.scale * by_seed.mean(axis=0)
-    axes.plot(epochs, means, **look._asdict(), markevery=max(1, len(epochs) // 6))
-    return float(means[-1])
+def _plot_curves(
+    axes: Axes, panel: _Panel, runs: FinalRuns, quantity: Quantity, looks: Mapping[str, Look]
+) -> list[tuple[str, float]]:
+    """Draw each method's mean over the seeds in a band, and return its last value."""
+    last_values, late_values = [], []
+    for label, contender in panel.methods.items():
+        if contender.key in runs:
+            epochs, by_seed = aligned_curves(runs[contender.key], quantity.columns[panel.model], "epochs")
+            record_source(axes, contender.key, runs[contender.key], quantity, panel.model, {"epoch": epochs}, by_seed)
+            values, look = quantity.unit.scale * by_seed, looks[label]
+            axes.fill_between(epochs, values.min(axis=0), values.max(axis=0), color=look.color, alpha=0.15, linewidth=0)
+            axes.plot(epochs, values.mean(axis=0), **look._asdict(), markevery=max(1, len(epochs) // 6))
+            last_values.append((contender.key, float(values[:, -1].mean())))
+            late_values += [value for value in values[:, epochs >= epochs[-1] / 2].flat if np.isfinite(value)]
+    # The first epochs would take up the axis, and leave the methods no room to differ.
+    if late_values and (margin := 0.08 * np.ptp(late_values)):
+        axes.set_ylim(min(late_values) - margin, max(late_values) + margin)
+    axes.set(title=style.verbatim(panel.title), ylabel=style.verbatim(quantity.label))
+    style.epoch_axis(axes)
+    return last_values
 
 
-def _plot_gains(axes: Axes, rows: FinalRuns, quantity: Quantity, looks: dict[str, style.Look]) -> None:
-    (baseline, *others), scale = rows, quantity.unit.scale
-    offsets = np.linspace(-0.4, 0.4, len(others) + 2)[1:-1]
-    for label, offset in zip(others, offsets, strict=True):
-        means, half_widths = style.ends(
-            [
-                paired_by_seed(final_values(rows[label], worker), final_values(rows[baseline], worker))
-                for worker in _WORKERS
-            ],
-            scale,
-        )
+def _plot_gains(
+    axes: Axes,
+    panels: Sequence[_Panel],
+    references: Mapping[str, str],
+    runs: FinalRuns,
+    quantity: Quantity,
+    looks: Mapping[str, Look],
+) -> None:
+    """Draw each method minus its reference (label -> label), at one place for each panel of curves."""
+    scale, offsets = quantity.unit.scale, np.linspace(-0.4, 0.4, len(references) + 2)[1:-1]
+    for (label, other), offset in zip(references.items(), offsets, strict=True):
+        pairs = [(panel.methods[label], panel.methods[other], panel.model) for panel in panels]
+        means, half_widths = style.ends([gain(runs, *pair) for pair in pairs], scale)
         look = looks[label]._replace(linestyle="none")
-        axes.errorbar(np.arange(len(_WORKERS)) + offset, means, half_widths, **look._asdict(), elinewidth=0.8)
-        described = {"quantity": f"gain in {quantity.label}", "method": label, "shown_baseline": baseline}
-        for worker in _WORKERS:
-            theirs = final_values(rows[baseline], worker)
-            gains = {seed: scale * (value - theirs[seed]) for seed, value in final_values(rows[label], worker).items()}
-            source_data.record(
-                axes, (described | {"seed": seed, "worker": worker, "value": gains[seed]} for seed in gains)
-            )
-    axes.axhline(0, color=looks[baseline].color, linestyle=looks[baseline].linestyle, linewidth=0.8)
-    axes.set_xticks(range(len(_WORKERS)), [MODELS[worker] for worker in _WORKERS])
-    axes.set(title="final gain", xlim=(-0.5, 1.5), ylabel="points" if scale == 100 else style.verbatim(quantity.name))
+        axes.errorbar(np.arange(len(panels)) + offset, means, half_widths, **look._asdict(), elinewidth=0.8)
+        for one, reference, model in pairs:
+            ours, theirs = (final_values(runs, each, model) for each in (one, reference))
+            described = {"quantity": f"gain in {quantity.label}", "method": one.key, "worker": model}
+            gains = ({"seed": seed, "value": scale * (ours[seed] - theirs[seed])} for seed in ours if seed in theirs)
+            source_data.record(axes, (described | each | {"shown_baseline": other} for each in gains))
+    axes.axhline(0, color=style.INK, linewidth=0.6)
+    is_one_problem = len({panel.model for panel in panels}) > 1
+    names = [each.model if is_one_problem else f"({source_data.panel_letter(i)})" for i, each in enumerate(panels)]
+    axes.set_xticks(range(len(panels)), names)
+    axes.set(xlim=(-0.5, len(panels) - 0.5), xlabel="worker" if is_one_problem else "problem")
+    axes.set_ylabel("points" if scale == 100 else style.verbatim(quantity.name))

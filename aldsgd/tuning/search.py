@@ -1,6 +1,6 @@
 """The runs of a fair comparison, and the choice of each method's best trial. Nothing here trains."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -8,12 +8,38 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from aldsgd.method.ranges import Range
+from aldsgd.records.runs import Run
+from aldsgd.support.errors import ConfigError
+from aldsgd.tables.words import symbol
 from aldsgd.tuning.spaces import Axis, Point
+
+#: The warnings of a run that diverges. Their advice does not fit values that a search chose, and the tables say it.
+DIVERGENCE_WARNINGS = "the run diverged|.* sent values that are not finite"
+#: The key of each contender -> seed -> its final run.
+FinalRuns = Mapping[str, Mapping[int, Run]]
+
+
+def format_value(value: Any) -> str:
+    return f"{value:g}" if isinstance(value, float) else str(getattr(value, "__name__", value))
+
+
+def describe_point(point: Mapping[str, Any], marked: Collection[str] = ()) -> str:
+    """Return a trial as text, such as "lr=0.2, w_N=0.15". An asterisk follows the ``marked`` options."""
+    return ", ".join(f"{symbol(name)}={format_value(value)}{'*' * (name in marked)}" for name, value in point.items())
+
+
+def has_diverged(run: Run) -> bool:
+    return run.meta.get("extra", {}).get("diverged") is not None
+
+
+def final_value(run: Run, model: str) -> float:
+    """Return the final metric of the "worst" or "mean" worker, or of the "averaged" model."""
+    return run.final[f"{model}_{run.metrics[0]}"]
 
 
 @dataclass(frozen=True, kw_only=True)
 class Contender:
-    """One method of a comparison.
+    """One method on one problem of a comparison.
 
     Attributes:
         label: Its name in the table.
@@ -21,8 +47,10 @@ class Contender:
         core: The name of its base algorithm, if it has one.
         fixed: The options and settings that the user has set to one value.
         space: What is tried for each of the searched ones.
-        points: Its trials.
+        points: Its trials, each without the options that have no effect in it.
+        options: For each trial, its point and the fixed options that have an effect there.
         original: For a variant, the label of AL-DSGD, with which it is also paired.
+        problem: The name of its problem, if there are several.
     """
 
     label: str
@@ -31,7 +59,14 @@ class Contender:
     fixed: Mapping[str, Any]
     space: Mapping[str, Axis]
     points: Sequence[Point]
+    options: Sequence[Mapping[str, Any]] = ()
     original: str | None = None
+    problem: str = ""
+
+    @property
+    def key(self) -> str:
+        """Its label, followed by its problem if there are several."""
+        return f"{self.label} ({self.problem})" if self.problem else self.label
 
     def is_at_edge(self, name: str, value: Any) -> bool:
         """Return whether a value is at an end of its list, or in the outer tenth of its range. Zero is no edge."""
@@ -51,7 +86,11 @@ class Job(NamedTuple):
     @property
     def options(self) -> dict[str, Any]:
         """The options of the method and the settings that are its own."""
-        return {**self.contender.fixed, **self.point}
+        return dict(self.contender.options[self.contender.points.index(self.point)])
+
+    @property
+    def name(self) -> str:
+        return f"{self.contender.key}, {describe_point(self.point)}"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -59,16 +98,33 @@ class Search:
     """The plan of a comparison.
 
     Attributes:
-        contenders: The methods. The first is the baseline.
+        contenders: Each method on each problem. The first method is the baseline.
         validation: The number of training samples on which the trials are evaluated, in place of the test set.
         tuning_seeds: The seeds of each trial.
         seeds: The seeds of the final runs, which train on all samples and are evaluated on the test set.
+        rank_by: Whose final metric ranks the trials: the "mean" or "worst" worker's, or the "averaged" model's.
+        changed: The shared settings that do not have their defaults, such as "batch = 5".
     """
 
     contenders: Sequence[Contender]
     validation: int
     tuning_seeds: Sequence[int]
     seeds: Sequence[int]
+    rank_by: str = "mean"
+    changed: Sequence[str] = ()
+
+    @property
+    def problems(self) -> dict[str, dict[str, Contender]]:
+        """The contenders, as problem -> label -> contender."""
+        found: dict[str, dict[str, Contender]] = {}
+        for contender in self.contenders:
+            found.setdefault(contender.problem, {})[contender.label] = contender
+        return found
+
+    @property
+    def methods(self) -> list[Contender]:
+        """The contenders of the first problem. Those of the others have the same trials."""
+        return [*next(iter(self.problems.values())).values()]
 
     @property
     def budget(self) -> int:
@@ -89,14 +145,8 @@ class Search:
         ]
 
     def final_jobs(self, chosen: Mapping[str, Point]) -> list[Job]:
-        return [Job(contender, chosen[contender.label], seed) for seed in self.seeds for contender in self.contenders]
-
-    def by_method[T](self, of_final_jobs: Sequence[T]) -> dict[str, dict[int, T]]:
-        """Arrange what belongs to the ``final_jobs`` as label -> seed -> item."""
-        return {
-            contender.label: dict(zip(self.seeds, of_final_jobs[i :: len(self.contenders)], strict=True))
-            for i, contender in enumerate(self.contenders)
-        }
+        contenders = [contender for contender in self.contenders if contender.key in chosen]
+        return [Job(contender, chosen[contender.key], seed) for seed in self.seeds for contender in contenders]
 
 
 @dataclass(frozen=True)
@@ -105,7 +155,7 @@ class Scores:
 
     Attributes:
         search: The plan.
-        values: For each of its ``jobs``, the mean worker's final metric on the validation samples.
+        values: For each of its ``jobs``, the final metric on the validation samples. It is NaN if the run diverged.
         metric: The name of that metric.
         higher_is_better: Its direction.
     """
@@ -115,23 +165,39 @@ class Scores:
     metric: str
     higher_is_better: bool
 
+    @classmethod
+    def of(cls, search: Search, runs: Sequence[Run]) -> "Scores":
+        """Return the scores of the runs of ``search.jobs()``. Raises ConfigError if every trial diverged."""
+        values = [np.nan if has_diverged(run) else final_value(run, search.rank_by) for run in runs]
+        metric = runs[0].metrics[0]
+        scores = cls(search, values, metric, runs[0].higher_is_better(metric))
+        if not scores.chosen:
+            raise ConfigError("every trial diverged, so nothing is chosen; search smaller learning rates")
+        return scores
+
     @cached_property
-    def by_label(self) -> dict[str, np.ndarray]:
-        """For each method, its scores (trials, seeds)."""
+    def by_key(self) -> dict[str, np.ndarray]:
+        """For each contender, its scores (trials, seeds)."""
         contenders = self.search.contenders
         by_trial = np.array(self.values, dtype=float).reshape(len(self.search.tuning_seeds), -1).T
         ends = np.cumsum([len(contender.points) for contender in contenders])[:-1]
-        return {each.label: part for each, part in zip(contenders, np.split(by_trial, ends), strict=True)}
+        return {each.key: part for each, part in zip(contenders, np.split(by_trial, ends), strict=True)}
 
     @cached_property
     def chosen(self) -> dict[str, Point]:
-        """For each method, the first trial with the best mean over the seeds. One that ended in NaN is the worst."""
+        """For each contender, the first trial with the best mean over the seeds. It has none if all diverged."""
         sign, chosen = 1 if self.higher_is_better else -1, {}
         for contender in self.search.contenders:
-            means = sign * self.by_label[contender.label].mean(axis=1)
-            chosen[contender.label] = contender.points[np.where(np.isnan(means), -np.inf, means).argmax()]
+            means = sign * self.by_key[contender.key].mean(axis=1)
+            if np.isfinite(means).any():
+                chosen[contender.key] = contender.points[np.where(np.isfinite(means), means, -np.inf).argmax()]
         return chosen
+
+    def arrange(self, runs: Sequence[Run]) -> FinalRuns:
+        """Arrange the runs of ``search.final_jobs(chosen)`` by contender and seed."""
+        count = len(self.chosen)
+        return {key: dict(zip(self.search.seeds, runs[i::count], strict=True)) for i, key in enumerate(self.chosen)}
 
     def at_edge(self, contender: Contender) -> list[str]:
         """Return the options of a method that might have a better value outside their list or range."""
-        return [name for name, value in self.chosen[contender.label].items() if contender.is_at_edge(name, value)]
+        return [name for name, value in self.chosen.get(contender.key, {}).items() if contender.is_at_edge(name, value)]

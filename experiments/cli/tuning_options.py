@@ -2,17 +2,21 @@
 
 import argparse
 from argparse import Namespace
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
+from aldsgd.records.labels import numbered
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.support.paths import expand_arguments
+from aldsgd.tables.headings import MODELS
+from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from aldsgd.tuning import planning
 from aldsgd.tuning.planning import DEFAULT_TRIALS, FINAL_SEEDS, ON_MATCHA, TUNABLE, TUNING_SEEDS
 from aldsgd.tuning.search import Search
+from experiments.cli.graph_option import complete_graph_options
 from experiments.cli.sweep_options import take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, linked, option_names
 from experiments.running.options import Execution, Parser, launched, read_fields
@@ -27,6 +31,7 @@ _WHERE_USED = ("graph", "graphs", "graph_order", "disconnected", "virtual")
 _OWN_OPTIONS = {
     "num_trials": "--trials",
     "tuning_seeds": "--tuning-seeds",
+    "rank_by": "--rank-by",
     "out": "--out",
     "figure_width": "--width",
     "figure_style": "--style",
@@ -41,6 +46,13 @@ class NamedMethod(NamedTuple):
     entry: Method
     config: RunConfig
     given: dict[str, Any]
+
+
+class Problem(NamedTuple):
+    """The typed values of the settings in which the problems differ, and each of ``--methods`` with these values."""
+
+    values: dict[str, str]
+    methods: Sequence[NamedMethod]
 
 
 def _split_methods(words: Sequence[str]) -> list[tuple[str, Typed]]:
@@ -78,7 +90,8 @@ def add_tuning_options(parser: argparse.ArgumentParser) -> None:
         help="tune each of these methods over the values of --lr on --validation samples (default: six rates, and a "
         f"tenth of the samples), retrain it with --seeds (default: {len(FINAL_SEEDS)} seeds), and compare it with the "
         f"first; after AL-DSGD or a variant, {ON_MATCHA} selects MATCHA as its base algorithm; OPTION=VALUE after a "
-        "method applies to it alone, and OPTION=A,B,C or OPTION=LOW..HIGH[:log] is searched",
+        "method applies to it alone, and OPTION=A,B,C or OPTION=LOW..HIGH[:log] is searched; label=TEXT names it; "
+        "several values of --graph, --workers, --dirichlet-alpha or another setting are several problems",
     )
     described = (
         "number of trials of each method, over the learning rate and every option that has a range (default: "
@@ -89,6 +102,8 @@ def add_tuning_options(parser: argparse.ArgumentParser) -> None:
         group.add_argument("--trials", dest="num_trials", type=int, metavar="N", help=described)
     seeds = " ".join(map(str, TUNING_SEEDS))
     group.add_argument("--tuning-seeds", type=int, nargs="+", metavar="SEED", help=f"of the search (default: {seeds})")
+    described = "whose final metric ranks the trials: a worker's, or the averaged model's (default: mean)"
+    group.add_argument("--rank-by", choices=tuple(MODELS), help=described)
     if "--out" not in parser._option_string_actions:
         described = f"folder for its figure and table (default: that of --results, else {OWN_FIGURES})"
         group.add_argument("--out", type=Path, metavar="DIR", help=described)
@@ -131,8 +146,8 @@ def _read_values(config: RunConfig, name: str, texts: Sequence[str]) -> Any:
     return [read_fields(Namespace(**{name: [text] if name == "lr" else text}), owner)[name] for text in texts]
 
 
-def _take_searched(options: Namespace, method_options: set[str]) -> Typed:
-    """Return the options with several values or a range, and all tunable settings that were given, and unset them."""
+def _take_searched(options: Namespace, method_options: set[str]) -> tuple[Typed, Typed]:
+    """Return the searched and tunable options that were given, and the settings with several values. Unset both."""
     typed = take_axes(options)
     for name in options.sweepable:
         if isinstance(text := getattr(options, name), str) and (name in TUNABLE or _is_range(text)):
@@ -140,9 +155,20 @@ def _take_searched(options: Namespace, method_options: set[str]) -> Typed:
     typed |= {"lr": options.lr} if options.lr else {}
     typed |= {"nesterov": ["true"]} if options.nesterov else {}
     vars(options).update(dict.fromkeys(typed))
-    if others := sorted(typed.keys() - method_options - {*TUNABLE}):
-        raise ConfigError(f"{flag_of(others[0])} is part of the problem, and is not tuned; give it one value")
-    return typed
+    of_problems = {name: typed.pop(name) for name in sorted(typed.keys() - method_options - {*TUNABLE})}
+    for name, texts in of_problems.items():
+        if name == "validation" or any(map(_is_range, texts)):
+            remedy = "one value" if name == "validation" else "one value for each problem"
+            raise ConfigError(f"{flag_of(name)} is not tuned; give it {remedy}")
+    if "workers" in of_problems and not (options.graph or "graph" in of_problems):
+        raise ConfigError("the default graph has 8 workers, so several --workers need a --graph, such as ring")
+    return typed, of_problems
+
+
+def _name_values(name: str, texts: Sequence[str]) -> dict[str, str]:
+    """Return the typed values of a setting, by what the heading of a problem calls them."""
+    values = {read_fields(Namespace(**{name: text}), RunConfig)[name]: text for text in texts}
+    return dict(zip(numbered([planning.value_name(name, value) for value in values]), values.values(), strict=True))
 
 
 def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tuple[NamedMethod, set[str]]:
@@ -153,9 +179,11 @@ def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tu
     inside |= implied | {field: values[0] for field in ("core", "inner") if (values := own.get(field))}
     bare = RunConfig(method=method, graphs=2, virtual=True, options=inside)
     names = {*TUNABLE, *options_of(bare)}
+    # These have one value, and no option of the command stands for them.
+    single = {field: ",".join(own[field]) for field in ("label", "optimizer") if field in own and field not in names}
     foreign = (options.method_options - names) | (bare.unused.keys() & _WHERE_USED)
 
-    shared = Namespace(**vars(options) | inside | {"method": method} | dict.fromkeys(foreign))
+    shared = Namespace(**vars(options) | inside | {"method": method} | dict.fromkeys(foreign) | single)
     # An option may have an effect only together with a searched one, so ``plan_search`` checks those of the method.
     typed = {name: value for name in names if (value := getattr(shared, name, None)) is not None}
     vars(shared).update(dict.fromkeys(typed.keys() - inside.keys()))
@@ -167,11 +195,11 @@ def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tu
         given |= read_fields(Namespace(**typed), part.options)
     for option, texts in ({option: searched[option] for option in searched if option in names} | own).items():
         given[option] = _read_values(bare, option, texts) if option in names else texts
-    return NamedMethod(entry, config, given), foreign
+    return NamedMethod(entry, config, given | single), foreign
 
 
-def read_methods(options: Namespace) -> list[NamedMethod]:
-    """Return each of ``--methods``. An option of the command goes to the methods that have it. Raises ConfigError."""
+def read_problems(options: Namespace) -> dict[str, Problem]:
+    """Return the problems by name. An option of the command goes to the methods that have it. Raises ConfigError."""
     if options.method or options.extend:
         raise ConfigError(f"--methods cannot be combined with {'--method' if options.method else '--extend'}")
     if options.worker_lr:
@@ -180,10 +208,23 @@ def read_methods(options: Namespace) -> list[NamedMethod]:
         raise ConfigError("the final runs depend on the search: start this command without a launcher, and use --jobs")
     named = _split_methods(options.methods)
     method_options = set[str]().union(*(option_names(name.removesuffix(ON_MATCHA)) for name, _ in named))
-    searched = _take_searched(options, method_options)
-    shared = Namespace(**vars(options) | {"validation": None, "method_options": method_options})
-    methods, foreign = zip(*(_configure(shared, name, own, searched) for name, own in named), strict=True)
-    options.data = shared.data
+    searched, axes = _take_searched(options, method_options)
+    problems = planning.combine_problems({name: _name_values(name, texts) for name, texts in axes.items()})
+    typed = vars(options) | {"validation": None, "method_options": method_options, "sweepable": ()}
+    found = {}
+    for problem, values in problems.items():
+        shared = Namespace(**typed | values)
+        if "dirichlet_alpha" in values and read_fields(shared, RunConfig)["dirichlet_alpha"] is None:
+            shared.split = None
+        if shared.graph:
+            complete_graph_options(shared)
+        found[problem] = Problem(values, _read_methods(shared, named, searched))
+        options.data = shared.data
+    return found
+
+
+def _read_methods(options: Namespace, named: Sequence[tuple[str, Typed]], searched: Typed) -> list[NamedMethod]:
+    methods, foreign = zip(*(_configure(options, name, own, searched) for name, own in named), strict=True)
     for name in sorted(set.intersection(*foreign)):
         if getattr(options, name, None) is not None or name in searched:
             raise ConfigError(f"{flag_of(name)} has no effect on any of these methods; leave it out")
@@ -192,23 +233,27 @@ def read_methods(options: Namespace) -> list[NamedMethod]:
     return list(methods)
 
 
-def read_search(options: Namespace, methods: Sequence[NamedMethod], execution: Execution) -> Search:
+def read_search(options: Namespace, problems: Mapping[str, Problem], execution: Execution) -> Search:
     """Return the search that a command line asks for. Raises ConfigError."""
     from experiments.running.samples import samples_of  # only here, since it loads torch
 
-    first = methods[0].config
+    methods = next(iter(problems.values())).methods
+    by_size = {each.methods[0].config.train_images: each.methods[0].config for each in problems.values()}
+    optimizer = options.optimizer or RunConfig.optimizer  # the first method may have its own
     search = planning.plan_search(
         [(method.entry, method.given) for method in methods],
-        first,
-        samples=len(samples_of(first, execution).train_targets),
+        methods[0].config.but(optimizer=optimizer, **OPTIMIZER_DEFAULTS[optimizer]),
+        samples=min(len(samples_of(config, execution).train_targets) for config in by_size.values()),
         trials=options.num_trials,
         validation=read_fields(Namespace(validation=options.validation), RunConfig).get("validation"),
         tuning_seeds=options.tuning_seeds or TUNING_SEEDS,
         seeds=options.seeds,
+        rank_by=options.rank_by or "mean",
+        problems={name: problem.values for name, problem in problems.items()},
     )
-    for method, contender in zip(methods, search.contenders, strict=True):
-        for point in contender.points:  # an invalid value is rejected before any other is trained
-            config = method.config.but(**contender.fixed, **point)
+    for method, contender in zip(methods, search.methods, strict=True):
+        for chosen in contender.options:  # an invalid value is rejected before any other is trained
+            config = method.config.but(**chosen)
             config.settings()
             for name in sorted(config.unused.keys() & TUNABLE):
                 if getattr(config, name) != DEFAULTS[name]:

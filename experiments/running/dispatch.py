@@ -23,10 +23,14 @@ def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:
     return deferred_signals() if execution.checkpoint_every else nullcontext(StopRequest())
 
 
+class LeftToOthers(TimeUp):
+    """A command has trained all that it can, and other processes are training its remaining runs."""
+
+
 def stop_for_others(left: int) -> None:
-    """Raise TimeUp if other processes are still training so many of this command's runs."""
+    """Raise LeftToOthers if other processes are still training so many of this command's runs."""
     if left:
-        raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
+        raise LeftToOthers(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
 
 
 def named(entry: Planned) -> str:

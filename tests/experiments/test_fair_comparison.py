@@ -6,21 +6,24 @@ import shutil
 import subprocess
 import sys
 import weakref
+from dataclasses import replace
 from pathlib import Path
 from typing import Annotated
 
 import numpy as np
 import pandas as pd
 import pytest
+from scipy.stats import loguniform
 from torch import nn, optim
 
 from aldsgd import ALDSGD, DPSGD, MATCHA, Comparison, ConfigError, Data, Range, Topology, compare, load, train
 from aldsgd.graphs import ring
 from aldsgd.records.store import RunStore
 from aldsgd.training.options import TrainingOptions
-from aldsgd.tuning.planning import parse_method, plan_search
+from aldsgd.tuning.planning import combine_problems, parse_method, plan_search
 from aldsgd.tuning.search import Scores
 from aldsgd.tuning.spaces import draw_points
+from aldsgd.tuning.tables import main_table, search_table
 from baselines.discovery import entry_of_class
 from experiments import run
 from experiments.running.configuration import RunConfig
@@ -42,12 +45,19 @@ class Heavy(ALDSGD):
         super().__init__(core)
 
 
-def planned(*methods, trials=None, tuning_seeds=(7,), seeds=(0,)):
+def planned(*methods, trials=None, tuning_seeds=(7,), seeds=(0,), **more):
     """Plan a search of names or classes, each of which may be paired with its options."""
     pairs = [method if isinstance(method, tuple) else (method, {}) for method in methods]
     named = [(parse_method(each)[0] if isinstance(each, str) else entry_of_class(each), own) for each, own in pairs]
     return plan_search(
-        named, TrainingOptions(), samples=90, trials=trials, validation=None, tuning_seeds=tuning_seeds, seeds=seeds
+        named,
+        TrainingOptions(),
+        samples=90,
+        trials=trials,
+        validation=None,
+        tuning_seeds=tuning_seeds,
+        seeds=seeds,
+        **more,
     )
 
 
@@ -62,12 +72,10 @@ def test_a_grid_within_the_budget_is_tried_whole():
 
 
 @pytest.mark.parametrize("budget", [2, 7, 16, 26])
-def test_a_larger_space_gets_exactly_the_budget_and_a_larger_budget_keeps_its_trials(budget):
+def test_a_larger_space_gets_exactly_the_budget(budget):
     for space in ({name: [1, 2, 3] for name in "abc"}, {"a": Range(1e-4, 10, log=True), "b": [1, 2], "c": Range(1, 9)}):
-        points, more = (
-            draw_points(space, count, defaults=dict.fromkeys(space, 1), integers=["c"]) for count in (budget, 26)
-        )
-        assert len({(*point.values(),) for point in points}) == budget and points == more[:budget]
+        points = draw_points(space, budget, defaults=dict.fromkeys(space, 1), integers=["c"])
+        assert len({(*point.values(),) for point in points}) == budget
         assert points[0] == dict.fromkeys(space, 1)
         assert all(point[name] in axis and type(point["c"]) is int for point in points for name, axis in space.items())
 
@@ -76,6 +84,46 @@ def test_a_larger_space_gets_exactly_the_budget_and_a_larger_budget_keeps_its_tr
 def test_no_trial_repeats_the_defaults_although_they_are_the_middle_of_their_ranges(given):
     points = planned("dpsgd", ("aldsgd", given), trials=8).contenders[1].points
     assert len({(*point.values(),) for point in points}) == 8
+
+
+@pytest.mark.parametrize(("budget", "options", "most"), [(8, 5, 0.4), (8, 7, 0.6), (16, 2, 0.24), (16, 9, 0.24)])
+def test_no_two_options_rise_together(budget, options, most):
+    space = dict.fromkeys("abcdefghi"[:options], Range(0, 1))
+    drawn = pd.DataFrame(draw_points(space, budget, defaults=dict.fromkeys(space, 0))[1:])
+    assert (drawn.corr("spearman") - np.eye(options)).abs().max(axis=None) <= most
+    assert (drawn.nunique() == budget - 1).all()
+
+
+def test_a_search_over_the_learning_rate_alone_keeps_the_trials_of_earlier_versions():
+    points = draw_points({"lr": Range(0, 1.6)}, 5, defaults={"lr": 0.1})
+    assert [point["lr"] for point in points] == [0.1, 0.8, 1.2, 0.4, 0.6]
+
+
+def test_an_integer_that_may_be_none_gets_whole_numbers():
+    class Sometimes(ALDSGD):
+        def __init__(self, core, every: Annotated[int | None, Range(1, 8)] = None, **others):
+            super().__init__(core, **others)
+
+    assert {type(point["every"]) for point in planned("dpsgd", Sometimes).contenders[1].points} == {int}
+
+
+@pytest.mark.parametrize("method", ["aldsgd", Cooled])
+def test_trials_that_are_the_same_run_count_once(method):
+    fixed = dict(lr=0.1, c1=0.3, c2=0.1, p1=0.2, p2=0.2) | ({"temperature": 0.1} if method is Cooled else {})
+    searched = {"selection": ["argmin", "soft"], "sharpness": [1, 3]}
+    soft = [{"selection": "soft", "sharpness": value} for value in (1, 3)]
+    assert planned("dpsgd", (method, fixed | searched)).contenders[1].points == [{"selection": "argmin"}, *soft]
+
+
+def test_nesterov_applies_to_the_trials_that_have_a_momentum():
+    options = planned("dpsgd", ("single", {"lr": 0.1, "momentum": [0, 0.9], "nesterov": True})).contenders[1].options
+    assert options == [{"lr": 0.1, "momentum": 0}, {"lr": 0.1, "momentum": 0.9, "nesterov": True}]
+
+
+def test_a_method_with_its_own_optimizer_gets_the_learning_rates_of_that_one():
+    sgd, adam = planned("dpsgd", ("dpsgd", {"optimizer": "adam", "label": "Adam"})).contenders
+    assert (sgd.label, adam.label) == ("D-PSGD", "Adam")
+    assert (max(sgd.space["lr"]), max(adam.space["lr"])) == (0.8, 0.002)
 
 
 def test_a_logarithmic_range_is_covered_evenly():
@@ -140,17 +188,20 @@ def test_the_best_mean_over_the_seeds_is_chosen_and_a_diverged_trial_never(highe
     assert [bool(scores.at_edge(each)) for each in search.contenders] == [lr != 0.2 for lr in best]
 
 
-def made_up_comparison(folder, trials):
+def made_up_comparison(folder, trials, lost=(), **more):
     """All-reduce, which has no graph, AL-DSGD and a variant, with final accuracies of 50, 62.5 and 75 %."""
     variant = Cooled, {} if trials else {"temperature": 0.1}
-    search = planned("allreduce", "aldsgd", variant, trials=trials, seeds=(0, 1))
-    scores, runs = Scores(search, range(len(search.jobs())), "accuracy", True), []
+    search = planned("allreduce", "aldsgd", variant, trials=trials, seeds=(0, 1), **more)
+    values = [np.nan if job.contender.key in lost else i for i, job in enumerate(search.jobs())]
+    scores, runs = Scores(search, values, "accuracy", True), []
     for job in search.final_jobs(scores.chosen):
-        place = search.contenders.index(job.contender)
-        config = RunConfig(method=("allreduce", "aldsgd", "dpsgd")[place], graph="ring", epochs=4, seed=job.seed)
-        write_run(folder, config, [0.5 + place / 8] * 8)
+        problem, place = divmod(search.contenders.index(job.contender), 3)
+        config = RunConfig(
+            method=("allreduce", "aldsgd", "dpsgd")[place], graph="ring", epochs=4 + problem, seed=job.seed
+        )
+        write_run(folder, config, [0.5 + place / 8 + problem / 16] * 8)
         runs.append(RunStore(folder).load(config.record()))
-    return Comparison(scores, search.by_method(runs))
+    return Comparison(scores, scores.arrange(runs))
 
 
 def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(tmp_path):
@@ -160,12 +211,39 @@ def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(t
     assert gains == {"AL-DSGD": 12.5, "Cooled": 25, "Cooled minus AL-DSGD": 12.5}
     assert frame.loc["Cooled", [*comparison.chosen["Cooled"]]].to_dict() == comparison.chosen["Cooled"]
     assert comparison.trials.query("chosen == 'yes'").index.tolist() == [3, 7, 11]
-    for text in (repr(comparison), comparison._repr_html_(), comparison.to_latex()):
+    for text in (repr(comparison), comparison._repr_html_()):
         assert "best of 4 trials" in text and "Cooled: temperature from 0.01 to 1 (log scale)." in text
         assert f"temperature={comparison.chosen['Cooled']['temperature']}" in text
     assert (figure := comparison.plot())._repr_png_().startswith(b"\x89PNG")
     assert [[*bars.lines[0].get_ydata()] for bars in figure.axes[2].containers] == [[12.5, 12.5], [25, 25]]
+    assert [[*bars.lines[0].get_ydata()] for bars in figure.axes[3].containers] == [[12.5, 12.5]]
+    assert len(figure.axes[0].collections) == 3, "a band for each method"
+    assert frame["averaged, mean"].count() == 3 and "62.50 ± 0.00" in repr(comparison)
     assert repr(pickle.loads(pickle.dumps(comparison))) == repr(comparison)
+
+
+def test_several_problems_have_a_column_each_and_a_method_whose_trials_diverge_has_no_result(tmp_path):
+    problems = combine_problems({"dirichlet_alpha": {"IID": None, "$100%": 0.1}, "graph": {"ring": "ring"}})
+    comparison = made_up_comparison(tmp_path, None, ["AL-DSGD (ring, IID)"], problems=problems, rank_by="worst")
+    table = main_table(comparison.scores, comparison.runs)
+    assert table.text == [
+        ["method", "ring, IID", "ring, $100%"],
+        ["all-reduce", "50.00 ± 0.00", "56.25 ± 0.00"],
+        ["AL-DSGD", "diverged", "68.75 ± 0.00"],
+        ["Cooled", "75.00 ± 0.00", "81.25 ± 0.00"],
+        ["Cooled minus AL-DSGD", "-", "+12.50 ± 0.00"],
+    ]
+    assert "of the worst worker" in table.caption and "All trials of AL-DSGD (ring, IID) diverged" in table.caption
+    assert "AL-DSGD (ring, IID)" not in comparison.chosen
+    assert comparison.frame.loc[("ring, $100%", "Cooled"), "gain, mean, mean"] == 25
+    assert comparison.save(tmp_path / "main") and r"ring, \$100\%" in (tmp_path / "main.tex").read_text()
+
+
+def test_the_footnote_stays_short(tmp_path):
+    comparison = made_up_comparison(tmp_path, None)
+    scores = replace(comparison.scores, search=replace(comparison.scores.search, changed=["batch = 5"] * 40))
+    assert 280 < len(main_table(scores, comparison.runs).notes) <= 300
+    assert search_table(scores, comparison.runs).caption.count("batch = 5") == 40
 
 
 @pytest.mark.long
@@ -173,8 +251,8 @@ def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(t
 @pytest.mark.parametrize("trials", [None, 16])
 def test_the_table_is_one_block_in_one_column(trials, tmp_path):
     table = made_up_comparison(tmp_path, trials).to_latex(3.15)
-    assert table.count("toprule") == 1 and "Chosen for Cooled: lr=" in table
-    assert len(re.search(r"\\caption\{(.*)\}", table)[1]) < 160
+    assert table.count("toprule") == 1 and "averaged" in table
+    assert len(re.search(r"\\caption\{(.*)\}", table)[1]) < 180
     preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}\begin{document}"
     (tmp_path / "paper.tex").write_text(preamble + table + r"\end{document}")
     log = subprocess.check_output(["pdflatex", "-halt-on-error", "paper.tex"], cwd=tmp_path, text=True)
@@ -236,7 +314,15 @@ def test_a_comparison_takes_the_users_own_regression_graph_and_optimizer():
         ([DPSGD, Heavy], {}, "setting momentum; rename it"),
         ([DPSGD, ALDSGD], {"seeds": 5}, "must be a list"),
         ([DPSGD, ALDSGD], {"seed": 1}, "seeds="),
-        ([DPSGD, ALDSGD], {"split": [range(40)] * 4}, "give split a name"),
+        ([DPSGD, ALDSGD], {"split": [range(40)] * 4}, "appears twice"),
+        ([DPSGD, ALDSGD], {"lr": loguniform(0.01, 1)}, "give Range"),
+        ([DPSGD, ALDSGD], {"rank_by": "best"}, "rank_by"),
+        ([DPSGD, ALDSGD], {"jobs": 0}, "jobs = 0"),
+        ([DPSGD, ALDSGD], {"graph": {}}, "graph has no value"),
+        ([DPSGD, ALDSGD], {"graph": {"a": ring(4), "b": "ring"}}, "not as a Topology"),
+        ([DPSGD, ALDSGD], {"epochs": [1, 0]}, "epochs = 0"),
+        ([DPSGD, ALDSGD], {"optimizer": ["sgd", "adam"]}, "once for each optimizer"),
+        ([(DPSGD, {"label": "A"}), (ALDSGD, {"label": "A"})], {}, "differ in their names"),
         ([DPSGD, "adpsgd"], {}, "virtual time"),
     ],
 )
@@ -257,7 +343,9 @@ def test_compare_rejects_what_makes_no_sense_before_it_trains(methods, options, 
         ("--methods dpsgd matcha --lr 0.1 -1", "lr"),
         ("--methods dpsgd matcha --lr 0..1:log", "must begin above 0"),
         ("--methods dpsgd matcha --seeds 100", "also a seed of the search"),
-        ("--methods dpsgd matcha --epochs 1 2", "is not tuned"),
+        ("--methods dpsgd matcha --epochs 1..2", "is not tuned"),
+        ("--methods dpsgd matcha --workers 4 8", "need a --graph"),
+        ("--rank-by worst", "without --methods"),
         ("--methods dpsgd matcha epochs=1", "MATCHA has no option epochs"),
         ("--methods dpsgd matcha budget=a..b", "is no range"),
         ("--methods dpsgd matcha momentum=0.9 --optimizer adam", "--momentum has no effect"),
