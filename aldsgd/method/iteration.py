@@ -8,17 +8,25 @@ import math
 from collections.abc import Sequence
 from fractions import Fraction
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.step import DRAWS, Exchange, Step
+from aldsgd.method.step import DRAWS, REPLIES, Exchange, Step
 from aldsgd.support.errors import ConfigError
 
 if TYPE_CHECKING:
     from torch import Tensor
 
     from aldsgd.method.neighbourhood import Neighbourhood
+
+
+class Selection(NamedTuple):
+    """The leaders of a step, as the entries (E,) of the two selection matrices on a neighbourhood."""
+
+    hood: "Neighbourhood"
+    S_N: "Tensor"
+    S_tau: "Tensor"
 
 
 def advance(
@@ -29,8 +37,8 @@ def advance(
     gradients: "Tensor",
     local: Any,
     losses: "Tensor",
-) -> None:
-    """Take one step in place.
+) -> Selection | None:
+    """Take one step in place, and return its leaders if it has any.
 
     ``algorithm.update`` is a generator that moves the models and yields each exchange when it is due. For AL-DSGD,
     D-PSGD and MATCHA, it yields ``step.before``, calls ``local(gradients)``, and yields ``step.after``.
@@ -54,27 +62,41 @@ def advance(
     if (exchanges := step.exchanges if held else algorithm.update(step, state, gradients, local)) is None:
         name = type(algorithm).__name__
         raise ConfigError(f"{name}.update must yield its exchanges, as in: yield from super().update(...)")
+    selection = None
     for exchange in exchanges:
-        carry_out(exchange, network, state, scores, local.lr)
+        selection = carry_out(exchange, network, state, scores, local.lr) or selection
+    return selection
 
 
-def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: "LeaderScores", lr: Any) -> None:
+def carry_out(
+    exchange: Exchange, network: Any, state: SimpleNamespace, scores: "LeaderScores", lr: Any
+) -> Selection | None:
     """Multiply each tensor of the payload, usually only X, by the matrix C of the exchange, in place."""
     tensors = [getattr(state, name) for name in exchange.payload]
     if isinstance(exchange.links, AllReduce):
         for tensor in tensors:
             network.average(tensor)
-        return
+        return None
     links: Any = exchange.links
     if not exchange.fixed:
         links = links.led_by(scores.of_all().tolist())
     hood = network.neighbourhood(links)
-    hood.step = network.step
+    hood.step, hosted = network.step, len(network.workers)
+    if exchange.numbers:
+        hood.numbers = {
+            name: network.exchange_numbers(getattr(state, name)[:hosted, 0], hood) for name in exchange.numbers
+        }
     is_one_row = exchange.codec is None and len(tensors) == 1
     # This calls ``exchange.rule.rows``, which for AL-DSGD is ``Averaging.rows`` in aldsgd/al_dsgd.py.
     C = network.coefficients(exchange, hood, scores.over(hood, tensors[0] if is_one_row else None), lr, tensors)
     for tensor in tensors:
         network.mix(tensor, C, hood, exchange.codec)  # X <- C X: see ``mix_rows`` in aldsgd/network/one_process.py
+    if (selections := vars(hood).pop("selections", None)) is None:
+        return None
+    for name in exchange.replies:
+        number = getattr(state, name)
+        number[:hosted, 0] = network.sum_replies(selections[REPLIES.index(name)].to(number.dtype), hood)
+    return Selection(hood, *selections)
 
 
 class State(SimpleNamespace):

@@ -36,7 +36,8 @@ from aldsgd.method.cautions import warn_caller
 from aldsgd.method.defaults import keep_seed
 from aldsgd.method.leaders import CHOICES, Choice, Leaders, OwnLeaders, takes_step
 from aldsgd.method.overrides import check_nothing_is_ignored, check_spelling, is_overridden, names_read_by
-from aldsgd.method.step import DRAWS, Exchange, Rule, Step
+from aldsgd.method.step import DRAWS, REPLIES, Exchange, Rule, Step
+from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError, brief, checked_numbers
 from aldsgd.support.streams import rng
 from aldsgd.tracking.certified import is_edited
@@ -55,6 +56,16 @@ _FUNCTIONS_OF_STEP = ("coefficients_at", "share_at", "vary")
 _FILES = ("aldsgd/al_dsgd.py", "aldsgd/method/leader_variants.py")
 #: The steps at which a record keeps the values of a function of the step.
 _SAMPLED_STEPS = (0, *(2**k for k in range(15)))
+
+
+def declared_numbers(method: Wrapper) -> tuple[str, ...]:
+    """Return the "number"s that a user's class, or an edit of ``ALDSGD``, declares in ``own``."""
+    if ours(type(method)) and not isinstance(method, Variants):
+        return ()
+    of_judge = _STATE_OF_JUDGE.get(method.judge, ()) if isinstance(method, Variants) else ()
+    return tuple(
+        name for name, shape in method.own.items() if shape == "number" and name not in of_judge and name.isidentifier()
+    )
 
 
 class Variants(Wrapper):
@@ -138,6 +149,14 @@ class Variants(Wrapper):
         if not any(is_own):
             return Leaders(*choices)
         return OwnLeaders(*choices, is_own, tuple(t if takes_step(choice) else None for choice in choices), self.seed)
+
+    def with_numbers(self, exchange: Exchange) -> Exchange:
+        """Add the declared numbers to the exchange that chooses the leaders, if the user's code reads their table."""
+        if not (numbers := declared_numbers(self)):
+            return exchange
+        is_read = "numbers" in names_read_by(type(self)) or is_edited(*_FILES) or vars(self).keys() & CHOICES
+        replies = tuple(name for name in REPLIES if name in numbers)
+        return replace(exchange, numbers=numbers if is_read else (), replies=replies)
 
     def scheduled_arguments(self) -> dict[str, Callable[[int], float]]:
         """Return the arguments that are functions of the step, by name."""

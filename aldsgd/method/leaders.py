@@ -52,6 +52,10 @@ class Leaders:
 
     def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
         """Return S_N and S_tau (E,), given the losses (E,) and the weights W (E,) of the base algorithm."""
+        hood.selections = selections = self._choose(hood, losses, W, candidates)
+        return selections
+
+    def _choose(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
         if not _are_known_to_be_finite(losses):
             table = hood.table(losses, W, candidates)
             return hood.flatten(self.by_loss(table)), hood.flatten(self.by_degree(table))
@@ -86,7 +90,7 @@ class OwnLeaders(Leaders):
     seed: int
     last: list[Any] = field(default_factory=list, compare=False, repr=False)
 
-    def __call__(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
+    def _choose(self, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> tuple["Tensor", ...]:
         is_repeated = self.last[:2] == [hood, hood.step] and self.last[2].allclose(losses, 0, 0, equal_nan=True)
         if not is_repeated:
             selections = [self._selection(index, hood, losses, W, candidates) for index in range(len(CHOICES))]
@@ -115,8 +119,16 @@ class OwnLeaders(Leaders):
         import torch
 
         whole, is_hosted = hood.whole, hood.is_hosted
-        all_losses = (made_up * (1 + whole.col.double())).masked_scatter(is_hosted, losses)
-        table = whole.table(all_losses, whole.itself.double().masked_scatter(is_hosted, W.double()), candidates)
+
+        def of_all(values: "Tensor") -> "Tensor":
+            return (made_up * (1 + whole.col.double())).masked_scatter(is_hosted, values.double().cpu())
+
+        table = whole.table(of_all(losses), whole.itself.double().masked_scatter(is_hosted, W.double()), candidates)
+        # The numbers of a worker that has diverged or is lost may be NaN, which would spoil its neighbours' rows.
+        numbers = {name: of_all(sent).nan_to_num(0.0, math.inf, -math.inf) for name, sent in hood.numbers.items()}
+        table = replace(
+            table, numbers={name: whole.arrange(each, whole.is_padding, 0.0) for name, each in numbers.items()}
+        )
         # A worker without a candidate becomes its own, since a softmax over none would be NaN.
         has_none = ~table.is_candidate.any(dim=1)
         if has_none.any():

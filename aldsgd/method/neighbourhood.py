@@ -1,7 +1,7 @@
 """Who hears whom at one step, as flat tables on which a method writes its row coefficients."""
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import cached_property
 
 import numpy as np
@@ -26,6 +26,7 @@ class Neighbours:
         degrees: The numbers of edges in use at this step. They are -inf outside the candidates.
         W: The mixing weights of the base algorithm, and 0 for padding.
         workers: The workers' numbers. Padding repeats the last one.
+        numbers: By name, each "number" that the variant declares in ``own``. It is 0 for padding.
     """
 
     is_candidate: Tensor
@@ -33,6 +34,7 @@ class Neighbours:
     degrees: Tensor
     W: Tensor
     workers: Tensor
+    numbers: Mapping[str, Tensor] = field(default_factory=dict)
 
     def one_hot(self, columns: Tensor) -> Tensor:
         """Return the weights (n, k) that make one column (n,) of each row its leader."""
@@ -59,6 +61,10 @@ class Neighbourhood:
 
     #: The step in which it is being used. A user's random choice of leaders follows from it.
     step = 0
+    #: The declared numbers (E,) that the workers have sent in that step, by name.
+    numbers: Mapping[str, Tensor] = {}
+    #: S_N and S_tau (E,), from when a rule has chosen leaders until ``carry_out`` takes them.
+    selections: tuple[Tensor, ...] | None = None
 
     def __init__(self, n: int, links: Links, workers: Sequence[int], device="cpu"):
         links.check(n)
@@ -139,6 +145,11 @@ class Neighbourhood:
     def heaviest(self, entries: Tensor) -> Tensor:
         """Return the worker (w,) with the largest of each row's ``entries`` (E,)."""
         return self.col[self.first_smallest(-entries)]
+
+    @cached_property
+    def others(self) -> Tensor:
+        """(E,): ``col``, with n in place of each worker's own entry."""
+        return self.col.masked_fill(self.itself, self.n)
 
     @cached_property
     def is_padding(self) -> Tensor:

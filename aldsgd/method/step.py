@@ -23,6 +23,8 @@ LOSS_BYTES = 4
 #: Losses by which a step can judge without a state of its own: of the mini-batch, of a second one, of a small set that
 #: all workers share, or of what a worker hears on its own next mini-batch.
 DRAWS = ("batch", "second", "shared", "receiver")
+#: A variant that declares one of these numbers finds there the weight that each worker has last got from the others.
+REPLIES = ("as_loss_leader", "as_degree_leader")
 #: A forward pass as a share of a step's computation: the backward pass takes about as long as two of them.
 FORWARD = 1 / 3
 
@@ -133,6 +135,8 @@ class Exchange:
         codec: How a row is encoded, or None for no compression. The method must already have reduced the row to what
             the codec can represent.
         stochastic: Whether each worker's weights sum to one. This and the codec are checked at the first exchange.
+        numbers: The "number"s of the state that each message also carries, for the rule's choice of leaders.
+        replies: Which of ``REPLIES`` each receiver sends back, after it has chosen its leaders.
     """
 
     links: Links
@@ -140,6 +144,8 @@ class Exchange:
     payload: tuple[str, ...] = ("x",)
     codec: Codec | None = None
     stochastic: bool = True
+    numbers: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
+    replies: tuple[str, ...] = field(default=(), repr=False, kw_only=True)
 
     def __post_init__(self):
         if not isinstance(self.payload, tuple):
@@ -302,6 +308,7 @@ def costs(step: Step, row: dict[str, tuple[int, int]], n: int, link: Link) -> li
         found.append((0, n * (n - 1) * LOSS_BYTES, (n - 1) * link.seconds(LOSS_BYTES)))
     for exchange in step.exchanges:
         message = ahead  # losses travel once, also where models travel twice
+        message += LOSS_BYTES * len(exchange.numbers + exchange.replies)
         for name in exchange.payload:
             length, size = row[name]
             message += exchange.codec.size(length, size) if exchange.codec else length * size

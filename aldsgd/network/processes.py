@@ -61,15 +61,25 @@ class ProcessNetwork(LocalNetwork):
         return SharedNeighbourhood(self.n + self.centres, links, self.hosted, self.device, self.owner)
 
     @timed
-    def exchange_losses(self, losses, hood):
-        known = losses.new_full((self.n + self.centres,), torch.nan)
-        known[self.workers.start : self.workers.stop] = losses
+    def exchange_numbers(self, values, hood):
+        known = values.new_full((self.n + self.centres,), torch.nan)
+        known[self.workers.start : self.workers.stop] = values
         if hood.crossings:
-            receives = [(losses.new_empty(len(workers)), peer) for peer, workers in hood.take.items()]
+            receives = [(values.new_empty(len(workers)), peer) for peer, workers in hood.take.items()]
             self._wait(self._fly([(known[workers], peer) for peer, workers in hood.give.items()], receives))
             for taken, peer in receives:
                 known[hood.take[peer]] = taken
         return known[hood.col]
+
+    @timed
+    def sum_replies(self, weights: Tensor, hood: Any) -> Tensor:
+        sums = weights.new_zeros(hood.n + 1).index_add_(0, hood.others, weights)
+        if hood.crossings:
+            receives = [(weights.new_empty(len(workers)), peer) for peer, workers in hood.give.items()]
+            self._wait(self._fly([(sums[workers], peer) for peer, workers in hood.take.items()], receives))
+            for replies, peer in receives:
+                sums[hood.give[peer]] += replies
+        return sums[self.workers.start : self.workers.stop]
 
     def packs_losses(self, models: Tensor, hood: Any) -> bool:
         # Both ends of a message must decide alike, so this reads nothing that differs between processes.

@@ -86,7 +86,8 @@ class ElasticNetwork(OneWorkerNetwork):
         for name in ("post", "forget", "mean_of", "mean_and_distance", "gather")
     )
     mix, average, all_losses = alone("mix"), alone("average"), alone("all_losses", unheard)
-    exchange_losses = alone("exchange_losses", lambda self, losses, hood: unheard(self, losses)[hood.col])
+    exchange_numbers = alone("exchange_numbers", lambda self, values, hood: unheard(self, values)[hood.col])
+    sum_replies = alone("sum_replies", lambda self, weights, hood: weights.new_zeros(1))
     packs_losses = LocalNetwork.packs_losses
     of_first = alone("of_first", lambda self, tensor: tensor)
 

@@ -35,6 +35,11 @@ def read_results(folder: str | Path, experiment: str | None = None, **fields: An
     Raises:
         ConfigError: No run fits, a run of the experiment is missing, or seeds were trained on different data.
     """
+    return tidy_frame(labelled_runs(folder, experiment, fields))
+
+
+def labelled_runs(folder: str | Path, experiment: str | None, fields: dict[str, Any]) -> list[tuple[str, Run]]:
+    """Return the (label, run) that ``read_results`` reads."""
     if experiment is None:
         runs = RunStore(folder).runs()
         entries = _labelled([run for run in runs if _fits(run, fields)])
@@ -48,7 +53,7 @@ def read_results(folder: str | Path, experiment: str | None = None, **fields: An
         similar = [match for name in fields.keys() - known for match in get_close_matches(name, known, 1)]
         wanted = ", ".join(f"{name}={value!r}" for name, value in fields.items())
         raise ConfigError(f"no run in {folder} has {wanted}" + (f"; did you mean {similar[0]}?" if similar else ""))
-    return tidy_frame(entries)
+    return entries
 
 
 def tidy_frame(entries: Sequence[tuple[str, Run]]) -> "pd.DataFrame":

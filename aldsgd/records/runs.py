@@ -4,7 +4,7 @@ import hashlib
 import io
 import json
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -23,12 +23,19 @@ if TYPE_CHECKING:
 FORMAT = 1
 #: Columns of whole numbers.
 WHOLE = ("epoch", "step", "worker")
-#: How the columns begin that hold the evaluation of one model, under the run's BatchNorm policy or a further one.
-_OF_ONE_MODEL = ("test_", *(f"{policy}_test_" for policy in POLICIES))
+#: How the columns begin that only some methods give their workers.
+_OF_METHOD = ("loss_leader_", "degree_leader_", "state_")
+#: How the columns begin that describe one model, such as its evaluation under each BatchNorm policy.
+_OF_ONE_MODEL = ("test_", *_OF_METHOD, *(f"{policy}_test_" for policy in POLICIES))
 #: The first line of the file that Git leaves in place of one that Git LFS has not downloaded.
 LFS_POINTER = "version https://git-lfs.github.com/spec/"
 #: The subfolder of a results folder that keeps damaged files after they were replaced.
 REPLACED = "replaced"
+
+
+def method_columns(names: Iterable[str]) -> list[str]:
+    """Return those of some columns that only some methods have."""
+    return [name for name in names if name.startswith(_OF_METHOD)]
 
 
 def as_written(path: Path) -> str:

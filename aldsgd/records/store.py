@@ -160,11 +160,12 @@ class RunStore:
         metrics: Sequence[str] = ("accuracy",),
         also: Sequence[str] = (),
         virtual: bool = False,
+        of_method: Sequence[str] = (),
     ) -> "RunWriter":
         """A context manager that records one run (RunWriter); ``environment`` as from ``environment()``."""
         from aldsgd.records.writer import RunWriter, columns  # reading runs does not need it
 
-        return RunWriter(self, config, environment, columns(metrics, also, virtual))
+        return RunWriter(self, config, environment, columns(metrics, also, virtual, of_method))
 
     def _paths(self) -> dict[str, list[Path]]:
         """key -> JSON files of that key."""

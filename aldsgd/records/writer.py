@@ -45,11 +45,16 @@ class Busy(ConfigError):
     """Another process is recording the run."""
 
 
-def columns(metrics: Sequence[str] = ("accuracy",), also: Sequence[str] = (), virtual: bool = False) -> tuple[str, ...]:
+def columns(
+    metrics: Sequence[str] = ("accuracy",),
+    also: Sequence[str] = (),
+    virtual: bool = False,
+    of_method: Sequence[str] = (),
+) -> tuple[str, ...]:
     """Columns of a run's CSV, for the metrics of its task in order; the first is the one that tables show.
 
     ``also``: further policies of BatchNorm, each with columns of its own for what is tested. ``virtual``: with those of
-    runs in virtual time.
+    runs in virtual time. ``of_method``: those that the method gives its workers.
     """
     tested = [f"test_{metric}" for metric in ("loss", *metrics)]
     summaries = [f"{which}_{metric}" for metric in metrics for which in ("worst", "mean", "best", "averaged")]
@@ -57,7 +62,7 @@ def columns(metrics: Sequence[str] = ("accuracy",), also: Sequence[str] = (), vi
     return (
         "epoch", "step", "worker", "train_loss", *found, *(f"{policy}_{name}" for policy in also for name in found),
         "consensus_distance", "logical_bytes", "rounds", "modelled_compute_s", "modelled_communication_s",
-        *(VIRTUAL_COLUMNS if virtual else ()), *CLOCK_COLUMNS,
+        *(VIRTUAL_COLUMNS if virtual else ()), *of_method, *CLOCK_COLUMNS,
     )  # fmt: skip
 
 

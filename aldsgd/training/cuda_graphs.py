@@ -37,6 +37,7 @@ class StepGraphs:
     """The CUDA graphs of a run's steps.
 
     Args:
+        counters: What else an update adds to.
         update: Applies the update of a step without a graph.
 
     Attributes:
@@ -54,9 +55,10 @@ class StepGraphs:
         state: SimpleNamespace,
         passes: Passes,
         local: LocalRule,
+        counters: Tensor,
         update: Callable[[Step], None],
     ):
-        self.algorithm, self.network, self.state = algorithm, network, state
+        self.algorithm, self.network, self.state, self.counters = algorithm, network, state, counters
         self.workers, self.local, self.plain_update = passes.workers, local, update
         # With one stream and one pool, each graph may reuse the memory of the others.
         self.stream, self.pool = torch.cuda.Stream(self.workers.device), torch.cuda.graph_pool_handle()
@@ -94,7 +96,7 @@ class StepGraphs:
     def _check_update(self, replay: "Replay", step: Step, t: int) -> None:
         """Apply the plain update, and record no further updates unless the graph gives the same."""
         tensors = [getattr(self.state, name) for name in self.state.placed]
-        tensors += [self.workers.gradients, self.network.unsound]
+        tensors += [self.workers.gradients, self.network.unsound, self.counters]
         for own in self.local.own:
             tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
         if step.gradients > 1:  # the update runs further passes, which move BatchNorm's statistics

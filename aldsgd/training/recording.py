@@ -14,7 +14,7 @@ from aldsgd.method.changes import MethodHistory, named_arguments
 from aldsgd.records.keys import key, stem, without_folders
 from aldsgd.records.merging import fingerprint_difference
 from aldsgd.records.provenance import environment
-from aldsgd.records.runs import Run
+from aldsgd.records.runs import Run, method_columns
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines_of
 from aldsgd.support.as_python import plain
@@ -23,6 +23,7 @@ from aldsgd.training.options import TrainingOptions
 from aldsgd.training.resuming.identity import options_of
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
+from aldsgd.training.worker_log import describe_graph
 from aldsgd.workers.virtual_workers import Workers
 
 #: Settings that a record has even at their default.
@@ -76,8 +77,9 @@ def as_run(
         "diverged": diverged,
         "fingerprint": fingerprint,
         "arguments": [name for name, _ in named_arguments(method)],
+        **describe_graph(method),
     }
-    names = columns(tuple(samples.task.metrics), settings.also, virtual="virtual_s" in rows[-1])
+    names = columns(tuple(samples.task.metrics), settings.also, "virtual_s" in rows[-1], method_columns(rows[0]))
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
@@ -88,14 +90,14 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, method: Algorithm,
     run = _with_earlier_key(_without_new_options(run, store, method), store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
-    layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
+    layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final, method_columns(rows[0])
     try:
         with store.writer(run.config, made_with, *layout) as writer:
             writer.append(rows)
             return writer.finish(run.meta["extra"]).file
     except AlreadyComplete as error:
         stored = error.run
-    if _without_clocks(stored) != _without_clocks(run):
+    if _repeatable_cells(stored) != _repeatable_cells(run):
         raise ConfigError(
             f"{stored.file} holds a run with the same name, settings and seed, but other numbers: give this one "
             "another name"
@@ -126,8 +128,11 @@ def _with_earlier_key(run: Run, store: RunStore) -> Run:
     return replace(run, config=config) if joins else run
 
 
-def _without_clocks(run: Run) -> list[str]:
-    return [line.rsplit(",", len(CLOCK_COLUMNS))[0] for line in run.text.splitlines()]
+def _repeatable_cells(run: Run) -> list[list[str]]:
+    """Return the cells of a log without the clocks, and without the method's columns, which older runs lack."""
+    lines = [line.split(",") for line in run.text.splitlines()]
+    ignored = {*CLOCK_COLUMNS, *method_columns(lines[0])}
+    return [[cell for name, cell in zip(lines[0], line, strict=True) if name not in ignored] for line in lines]
 
 
 def _method_fields(method: Algorithm, seed: int) -> dict[str, Any]:

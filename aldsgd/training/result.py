@@ -111,6 +111,16 @@ class Result:
         figure.legend(loc="outside lower center", ncols=len(TESTED), frameon=False)
         return figure
 
+    def plot_leaders(self) -> "Figure":
+        """Draw how many neighbours follow each worker per step, as the loss leader and as the degree leader.
+
+        The graph shows the mean of the run, and a heat map shows its course. Raises ConfigError without leaders.
+        """
+        from aldsgd.records.leader_figure import draw_leaders
+
+        run = self.as_run()
+        return draw_leaders([(run.meta["extra"]["label"], run)])
+
     def save_run(self, folder: str | Path = "my_results", *, name: str | None = None) -> Path:
         """Store the log in a results folder, where ``compare`` and the page treat it like any run. Return its CSV.
 

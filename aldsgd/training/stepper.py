@@ -29,6 +29,7 @@ from aldsgd.training.self_check import check_passes
 from aldsgd.training.settings import Settings
 from aldsgd.training.users_code import warn_of_draws
 from aldsgd.training.watching import divergence
+from aldsgd.training.worker_log import WorkerLog
 from aldsgd.workers.engines import situation_of
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
@@ -52,6 +53,7 @@ class Steps:
         state: The models ``x`` (w + c, P) and the method's own tensors.
         local: The local optimizer.
         meter: Counts what the synchronous steps send.
+        worker_log: Counts who leads.
         files: The number of files in a checkpoint, usually one for each worker and centre.
         hosted: The files whose tensors this process holds.
         diverged: The first step at which a loss was not finite or too large.
@@ -79,6 +81,7 @@ class Steps:
         lengths = {name: (getattr(self.state, name).shape[1], x.element_size()) for name in ("x", *algorithm.state)}
         judging = algorithm.shared / settings.batch
         self.meter = Meter(lengths, algorithm.n, settings.link, judging, partial(check_step, algorithm))
+        self.worker_log = WorkerLog(algorithm, network)
         self.contact = ContactMonitor(settings.epochs * self.steps)
         self.hosted, self.files = network.hosted, algorithm.n + algorithm.centres
         self.diverged: int | None = None
@@ -220,7 +223,13 @@ class Stepper(Steps):
 
             weak = proxy(self)
             self.graphs = StepGraphs(
-                self.algorithm, self.network, self.state, self.passes, self.local, lambda step: weak.update(step)
+                self.algorithm,
+                self.network,
+                self.state,
+                self.passes,
+                self.local,
+                self.worker_log.totals,
+                lambda step: weak.update(step),
             )
             # A graph can hold neither messages between processes nor faults that the host draws.
             self.graphs.records_updates = self.network.size == 1 and self.faulty_network is None
@@ -282,7 +291,9 @@ class Stepper(Steps):
         if self.faulty_network is not None:
             self.faulty_network.disturb(self.workers.parameters, gradients)
         with full_float32(self.workers.device):
-            advance(self.algorithm, step, network, self.state, gradients, self.local, self.passes.losses)
+            leaders = advance(self.algorithm, step, network, self.state, gradients, self.local, self.passes.losses)
+        if leaders is not None:
+            self.worker_log.count(leaders)
 
     def again(self) -> Tensor:
         """Return the gradients of this step's mini-batches at the present models, and count their cost."""

@@ -230,10 +230,13 @@ class Trainer:
         centres = [network.bring(i, [self.stepper.tensors(i)["x"]])[0] for i in range(n, n + self.algorithm.centres)]
         losses = loss_rows(network.gather(train_loss), len(centres), has_diverged=self.diverged is not None)
         metrics = evaluate(self.workers, network, evaluators, centres, self.checkpointer)
+        of_workers = self.stepper.worker_log.values(self.state)
         if network.rank > 0:
             return []
         parts = zip([*range(n + len(centres)), None], losses, metrics, strict=True)
         rows = [{"epoch": epoch, "step": epoch * self.steps, "worker": i} | loss | own for i, loss, own in parts]
+        for i in range(n):
+            rows[i] |= {name: values[i] for name, values in of_workers.items()}
         self.seconds_evaluation += time.perf_counter() - started
         self.stepper.report(epoch, rows)
         rows[-1] |= {
@@ -424,6 +427,7 @@ class Trainer:
             "former_defaults": self.former_defaults,
             "has_unsaved_state": self.has_unsaved_state,
             "unsound": self.unsound,
+            "leaders": self.stepper.worker_log.saved(),
             "cpu_engine": self.workers.engine if on_cpu else None,
             "cpu_layout": [self.network.size, self.threads] if on_cpu else None,
             "sources": sorted({*self.earlier_sources, project_digest()}),
@@ -485,6 +489,7 @@ class Trainer:
             raise ConfigError(f"cannot resume from {checkpoints.folder}: {self._describe_forgotten()}, and start anew")
         if snapshot:
             self._restore_progress(progress)
+        self.stepper.worker_log.restore(self.network.everyone(progress.get("leaders"))[0])
         optimizers = load_tensors(snapshot, self._files(), self.stepper.hosted, self.network, self.local)
         step = epoch * self.steps + (0 if mid_epoch is None else mid_epoch["position"])
         self.stepper.restore_rules(progress | {"step": step}, optimizers)

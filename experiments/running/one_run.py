@@ -34,6 +34,7 @@ from aldsgd.training.resuming.checkpointer import before_each_checkpoint
 from aldsgd.training.samples import Samples
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer
+from aldsgd.training.worker_log import MAX_RECORDED_EDGES, describe_graph
 from aldsgd.workers.flat_models import checked_model
 from aldsgd.workers.model_builders import gets_data_by_position
 from aldsgd.workers.virtual_workers import drawing
@@ -48,9 +49,6 @@ from experiments.running.progress import Progress
 from experiments.running.samples import samples_of
 from experiments.running.versions.matching import kinds_of, version_of
 from experiments.running.versions.run_inputs import check_inputs, inputs_of, note_inputs
-
-#: A larger graph would take more space than the log, and no figure could show it.
-MAX_RECORDED_EDGES = 2000
 
 
 def build_parts(config: RunConfig, execution: Execution) -> tuple[Callable, Data, Algorithm]:
@@ -154,7 +152,9 @@ def train_run(
             # Another process may have completed the run in the meantime.
             with contextlib.suppress(AlreadyComplete):
                 columns = tuple(trainer.task.metrics), config.further_policies, config.in_virtual_time
-                writer = stack.enter_context(store.writer(record, provenance, *columns))
+                writer = stack.enter_context(
+                    store.writer(record, provenance, *columns, trainer.stepper.worker_log.columns)
+                )
             return "opened" if writer else ""
 
         if not world.first(open_log):
@@ -223,6 +223,7 @@ def describe_training(trainer: Trainer, execution: Execution, faults: dict | Non
         "content": {name: identity[name] for name in ("data", "exchanges")},
         **({"whole_data": trainer.data.origin.fingerprint} if trainer.data.origin else {}),
         "diverged": trainer.diverged,
+        **describe_graph(trainer.algorithm),
         **trainer.stepper.account(),
         **({"unsound": trainer.unsound} if trainer.unsound else {}),
         **({"faults": faults} if faults else {}),

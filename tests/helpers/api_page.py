@@ -51,7 +51,8 @@ included, because we could not find its complete update rule.
 
 #: Heading -> the names under it. A name without a module is imported from ``aldsgd``.
 SECTIONS = {
-    "Training": "train extend Settings Result Trainer read_results load_model workers.saved_models.Saved ConfigError",
+    "Training": "train extend Settings Result Trainer read_results plot_leaders load_model "
+    "workers.saved_models.Saved ConfigError",
     "Comparing methods": "compare Comparison Range",
     "Data": "load Data",
     "Graphs": "Topology Rotation graphs.ring graphs.line graphs.star graphs.complete graphs.exponential graphs.torus "
