@@ -73,9 +73,12 @@ def find_baseline(name: str, path: Sequence[str] | None) -> ModuleSpec | None:
     for candidate in (short_name, f"related.{short_name}"):
         if file := _baseline_file(candidate):
             real_name = f"aldsgd.baselines.{candidate}"
-            on_disk = PathFinder.find_spec(name, path or [])
+            # In a command, the user's folder follows ours in the path. Commands need only ``baselines.discovery``.
+            on_disk = PathFinder.find_spec(name, [*(path or [])][:: 1 if short_name == "discovery" else -1])
             is_users = on_disk and holds_code(on_disk) and Path(on_disk.origin or "").resolve() != file.resolve()
-            return None if is_users or name == real_name else ModuleSpec(name, Alias(real_name), origin=str(file))
+            if is_users:
+                return on_disk
+            return None if name == real_name else ModuleSpec(name, Alias(real_name), origin=str(file))
     return None
 
 

@@ -43,6 +43,8 @@ def _check_not_hidden(module: str) -> None:
     package, *inner = module.split(".")
     if package not in SHARED_PACKAGES or not is_ours(package) or not (spec := find_users_module(package, sys.path)):
         return
+    if package == "baselines" and inner and inner[0] != "discovery":  # finder.py gives these names to the user
+        return
     our_folder = baselines_folder() if package == "baselines" else folder() / package
 
     def has_module(place: Path) -> bool:

@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 import torch
+from aldsgd.baselines.related.d2 import matrix_of
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs.links import Arcs, Pairs
@@ -19,7 +20,6 @@ from aldsgd.method.iteration import advance, started
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.workers.optimizer import LocalRule
 from baselines.discovery import METHODS, module_of
-from baselines.related.d2 import matrix_of
 from experiments.running.configuration import RunConfig
 
 #: Steps that are recorded, and steps of an epoch, of which the schedule of the rate has three.

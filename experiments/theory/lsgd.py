@@ -19,14 +19,12 @@ Hardware: one CPU core. Time: about half a minute.
 """
 
 import numpy as np
+from aldsgd.baselines.allreduce import AllReduce
 
+from aldsgd import EASGD, LSGD, LSGDPlus
 from aldsgd.graphs.links import LINKS
 from aldsgd.method.step import Meter
 from aldsgd.theory.landscapes import METHODS, Landscape, descend, egg_box, factorisation, wells
-from baselines.allreduce import AllReduce
-from baselines.related.easgd import EASGD
-from baselines.related.lsgd import LSGD
-from baselines.related.lsgd_plus import LSGDPlus
 from experiments.report.statements import Statement, at_most, each, intervals, named
 from experiments.shared.theory_common import Frame, Frames, script
 

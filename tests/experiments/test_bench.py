@@ -33,7 +33,7 @@ def measured(monkeypatch, tmp_path):
     """Benches that measure nothing, in a folder of their own; the list says which of them began to."""
     began = []
     monkeypatch.chdir(tmp_path)
-    for part in ("train", "engines", "cores", "processes", "commands"):
+    for part in ("train", "engines", "cores", "processes", "commands", "jobs"):
         monkeypatch.setattr(
             wide, f"measure_{part}", lambda *_, part=part, **__: (began.append(part) or ROW for _ in "1")
         )
@@ -65,7 +65,8 @@ def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arg
 @pytest.mark.parametrize(
     "arguments, parts, folder",
     [
-        ([], ["train", "engines", "cores", "processes", "commands"], "my_results"),
+        ([], ["train", "engines", "cores", "processes", "commands", "jobs"], "my_results"),
+        (["--tuning"], ["jobs"], "my_results"),
         (["--engines"], ["engines"], "my_results"),
         (["--network"], ["processes"], "my_results"),
         (["--own-loop"], ["processes"], "my_results"),
@@ -88,10 +89,11 @@ def small(monkeypatch, tmp_path):
         monkeypatch.setattr(wide, name, value)
     monkeypatch.setattr(wide, "on_ranks", lambda *_: [defaultdict(lambda: 1.0)] * 2)  # tested below, in processes
     monkeypatch.setattr(wide, "run_python", lambda *_: None)
+    monkeypatch.setattr(wide, "compare", lambda *_, **__: None)
 
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
-    (bench, "speed", [], 19),
+    (bench, "speed", [], 20),
     (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
 ])  # fmt: skip

@@ -2,6 +2,8 @@
 
 import fcntl
 import importlib
+import os
+import subprocess
 import sys
 from pathlib import Path
 
@@ -196,3 +198,14 @@ def test_a_command_waits_for_a_trial_that_another_is_training_and_takes_it_over(
         second = call(run, *options, "--seeds", 1, "--results", tmp_path)
     assert second.code == 0 and second.out.count("; waiting") == 1, second.err
     assert len(RunStore(tmp_path).runs()) == 4 + 2 + 2
+
+
+@pytest.mark.long
+def test_a_users_module_may_have_the_name_of_a_baseline(tmp_path):
+    (tmp_path / "baselines").mkdir()
+    (tmp_path / "baselines" / "dpsgd.py").write_text("from aldsgd import DPSGD\nclass Mine(DPSGD): pass\n")
+    options = "--model logistic --epochs 1 --train-images 200 --lr 0.1 0.4 --tuning-seeds 7 --seeds 0 --jobs 1"
+    command = [sys.executable, "-m", "aldsgd", "run", "--methods", "dpsgd", "baselines.dpsgd:Mine", *options.split()]
+    variables = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
+    done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True)
+    assert done.returncode == 0 and "| Mine" in done.stdout, done.stderr

@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 import torch
 
+from aldsgd import Single
 from aldsgd.data.shards import augment, augmentation, normalise, real
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
@@ -16,7 +17,6 @@ from aldsgd.theory.constants import Constants, estimate_constants
 from aldsgd.training.samples import Samples
 from aldsgd.workers.saved_models import AVERAGED, file_of
 from aldsgd.workers.virtual_workers import initial_model
-from baselines.single import Single
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
 from experiments.running.samples import samples_of

@@ -6,6 +6,7 @@ from functools import partial
 
 import numpy as np
 
+from aldsgd import DPSGD, MATCHA
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import parse_set
@@ -19,8 +20,6 @@ from aldsgd.theory.trajectories import leaders_at
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
-from baselines.dpsgd import DPSGD
-from baselines.matcha import MATCHA
 
 
 class Watched(LocalNetwork):

@@ -6,7 +6,7 @@ Run it on an idle machine. It takes about five minutes, and writes bench/speed.c
 
 - train and Trainer with the same work in plain PyTorch, on random data;
 - Trainer and DecentralizedOptimizer on two processes with DistributedDataParallel;
-- a sweep with the same sweep in one job.
+- a sweep, and a tuned comparison in the library, with the same in one job.
 
 A script, compare and the checker have no baseline. Except for whole commands, each time is a median, and the two
 sides take turns.
@@ -28,12 +28,13 @@ def main(_session: object) -> None:
     other.add_argument("--cores", action="store_true", help="measure only the paper's network on all cores")
     other.add_argument("--network", action="store_true", help="measure only the steps on two processes")
     other.add_argument("--own-loop", action="store_true", help="measure only DecentralizedOptimizer")
+    other.add_argument("--tuning", action="store_true", help="measure only aldsgd.compare with two jobs")
     other.add_argument("--gpu", action="store_true", help="measure every engine and precision on a GPU")
     p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     p.add_argument("--data", metavar="DIR", help="also time a script on the CIFAR-10 in DIR")
     options = p.parse_args()
-    if options.data and (options.engines or options.network or options.own_loop or options.gpu):
-        raise ConfigError("this measurement uses random images; leave out --data")
+    if options.data and (options.engines or options.network or options.own_loop or options.tuning or options.gpu):
+        raise ConfigError("this measurement needs no CIFAR; leave out --data")
     if options.repeats < 5 and not options.gpu:
         raise ConfigError(f"--repeats {options.repeats} is too few for a median; give 5 or more")
     import_module(f"experiments.tools.bench.{'gpu' if options.gpu else 'wide'}").run(options)

@@ -24,6 +24,7 @@ from pathlib import Path
 
 import torch
 
+from aldsgd import DPSGD, Single
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches, normalise, split
@@ -42,8 +43,6 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.models import TOKEN_MODELS
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
-from baselines.dpsgd import DPSGD
-from baselines.single import Single
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
 from experiments.tools.bench.common import (

@@ -6,9 +6,11 @@ from collections.abc import Callable, Sequence
 from functools import partial
 
 import torch
+from aldsgd.baselines.allreduce import AllReduce
 from torch import nn
 from torch.nn.functional import cross_entropy
 
+from aldsgd import DPSGD
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.engines.choice import choose
 from aldsgd.graphs import line
@@ -20,8 +22,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.workers.engines import situation_of
 from aldsgd.workers.virtual_workers import initial_model
-from baselines.allreduce import AllReduce
-from baselines.dpsgd import DPSGD
 from experiments.tools.bench.common import Steps, batches, medians, model_of
 
 LR, DECAY = 0.01, 5e-4

@@ -17,16 +17,17 @@ from typing import NamedTuple
 import torch
 from torch import nn
 
+from aldsgd import DPSGD
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.data.datasets import Data
+from aldsgd.data.datasets import Data, load
 from aldsgd.graphs import line, ring
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.machine import available_cores
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train, trainer_for
+from aldsgd.tuning.comparison import compare
 from aldsgd.workers import models
-from baselines.dpsgd import DPSGD
 from experiments.tools.bench import network
 from experiments.tools.bench.common import medians, place, save, seconds_of
 from experiments.tools.bench.plain import BATCH, LR, PlainTraining
@@ -238,16 +239,26 @@ def measure_commands() -> Iterator[dict]:
             yield result(interface, case, python(arguments))
 
 
+def measure_jobs() -> Iterator[dict]:
+    """A call of ``aldsgd.compare`` with 80 runs on the digits, once. The time includes starting the processes."""
+    methods = ["dpsgd", "matcha", "aldsgd", "aldsgd_matcha"]
+    call = partial(compare, methods, "mlp", load("digits"), graph=ring(8), seeds=[0, 1])
+    two, one = (timed(partial(call, jobs=jobs)) for jobs in (2, 1))
+    yield result("tuning", "80 runs on the digits, jobs=2", two, "one job", one)
+
+
 def run(options: argparse.Namespace) -> None:
     """Print the comparisons that the options select, and write ``bench/speed.csv``."""
     path, repeats = place(options.results, "speed.csv"), options.repeats
     engines, cores = measure_engines(repeats), measure_cores(repeats, options.data)
     processes = measure_processes(repeats, ("own loop",) if options.own_loop else ("Trainer", "own loop"))
-    if options.engines or options.cores or options.network or options.own_loop:
+    if options.tuning:
+        rows = list(measure_jobs())
+    elif options.engines or options.cores or options.network or options.own_loop:
         rows = list(engines if options.engines else cores if options.cores else processes)
     else:
         rows = list(measure_train(repeats, quick=options.quick))
         mean = math.exp(statistics.fmean(math.log(row["speedup"]) for row in rows))
         print(f"geometric mean of train: {mean:.2f} x")
-        rows += chain(engines, cores, processes, measure_commands())
+        rows += chain(engines, cores, processes, measure_commands(), measure_jobs())
     save(rows, path)
