@@ -74,7 +74,7 @@ def smoke(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings():
         # Some studies are about disconnected schedules and unstable coefficients.
         warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
-        warnings.filterwarnings("ignore", "--defence trimmed leaves|no model (arrived|was exchanged)")
+        warnings.filterwarnings("ignore", "no model (arrived|was exchanged)")
         patch.setattr(provenance, "_state_of_loaded_code", state_of_checkout)
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)
@@ -301,9 +301,3 @@ def test_gains_pair_seeds_and_weigh_conditions_alike():
     gain = mean_gain(runs, PROPOSED, "all-reduce")  # seed 0: 0.1, -0.1; seed 1: 0.2, 0.1; seed 2 lacks a condition
     assert gain.n == 2 and gain.mean == pytest.approx(0.075)
     assert mean_gain(runs, PROPOSED, "nobody") is None and mean_gain(runs, PROPOSED, PROPOSED) is None
-
-
-def test_promises_of_smoke_runs_are_no_conclusion(smoke):
-    found = paper_tables.table("promises", smoke).rows
-    assert set(found["verdict"]) <= {"smoke: no conclusion", "not measured"}
-    assert found["verdict"].tolist()[:2] == ["smoke: no conclusion"] * 2

@@ -32,10 +32,10 @@ def interval_of(cell):
 
 
 def test_each_column_gets_a_panel():
-    table, panels = plotted("groupnorm")
+    table, panels = plotted("alone")
     for title in ("mean worker", "averaged model"):
-        assert list(panels[title]) == table.row_names
-        for name, drawn in panels[title].items():
+        assert list(panels[title]) == ["small ResNet, alone", "small CNN, alone"]
+        for name, drawn in zip(table.row_names, panels[title].values(), strict=True):
             assert drawn == pytest.approx(interval_of(table.cell(name, title)))
 
 
@@ -49,7 +49,7 @@ def test_each_condition_gets_a_panel():
 
 
 def test_panels_that_share_an_axis_share_its_scale():
-    study = study_named("leaders_cifar10")
+    study = study_named("non_iid")
     with style.sheet():
         figure = general.plot(*general.table_to_plot(study, study.load(RESULTS)))
     places = [axes.transScale.transform((20, 0))[0] for axes in figure.axes]
