@@ -9,6 +9,7 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
+from itertools import product
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -26,12 +27,14 @@ from aldsgd.files.data_names import FILES, Asked, own_data
 from aldsgd.files.holdout import first_copies, held_out, turns
 from aldsgd.support.cache import cached_arrays
 from aldsgd.support.choices import OF_TABLES
-from aldsgd.support.errors import ConfigError, brief, checked_switches, whole
+from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_switches, whole
 from aldsgd.support.paths import user_path
 from aldsgd.support.streams import FIXED_SEED, rng
 
 if TYPE_CHECKING:
     from aldsgd.files.tables import Table
+
+PARTS = ("train", "test")
 
 
 @dataclass(repr=False)
@@ -137,23 +140,36 @@ class Data:
         tensors = {key: value.to(device) for key, value in vars(self).items() if isinstance(value, Tensor)}
         return replace(self, **tensors)
 
+    def recorded_order(self, part: str = "train") -> np.ndarray:
+        """Return the indices of the "train" or the "test" samples in the order that the recorded runs had.
+
+        Every distribution of CIFAR and Fashion-MNIST stores the samples in another order. Our splits, subsets and
+        evaluations follow this one, so that they are the same for all. For other data it is 0, 1, 2, ...
+        """
+        checked_choice("part", part, PARTS)
+        size, orders = len(getattr(self, f"{part}_targets")), self.origin and self.origin.orders
+        # The user may have replaced the samples by some of them.
+        return orders[PARTS.index(part)] if orders and len(orders[PARTS.index(part)]) == size else np.arange(size)
+
     def subset(self, train_limit: int | None = None, test_limit: int | None = None, seed: int | None = None) -> "Data":
         """Return at most this many training and test samples, spread evenly over the classes. None keeps all.
 
         The choice is fixed, or determined by ``seed``. The samples keep their order, and a smaller subset is contained
         in a larger one. Raises ConfigError for a limit below one.
         """
-        chosen = {}
+        chosen, orders = {}, {part: self.recorded_order(part) for part in PARTS}
         for part, limit in (("train", train_limit), ("test", test_limit)):
             labels = getattr(self, f"{part}_targets")
             if limit is not None and whole(limit, f"the limit of {part} samples") < 1:
                 raise ConfigError(f"a limit of {limit} {part} images leaves nothing: use 1 or more, or none")
             if limit is None or limit >= len(labels):
                 continue
-            keep = self._choose(labels, limit, seed)
+            keep = self._choose(part, limit, seed)
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
-        return replace(self, **chosen, origin=after(self.origin, Data.subset, train_limit, test_limit, seed))
+            orders[part] = _order_among(orders[part], keep)
+        origin = after(self.origin, Data.subset, train_limit, test_limit, seed, orders=(*orders.values(),))
+        return replace(self, **chosen, origin=origin)
 
     def held_out(self, count: int) -> "Data":
         """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
@@ -163,13 +179,14 @@ class Data:
         is spread evenly over the classes. Raises ConfigError if either part would be empty.
         """
         held, unused = self.held_out_masks(count)
+        orders = tuple(_order_among(self.recorded_order(), mask) for mask in (~unused, held))
         return replace(
             self,
             train_inputs=self.train_inputs[~unused],
             train_targets=self.train_targets[~unused],
             test_inputs=self.train_inputs[held],
             test_targets=self.train_targets[held],
-            origin=after(self.origin, Data.held_out, count),
+            origin=after(self.origin, Data.held_out, count, orders=orders),
         )
 
     def held_out_masks(self, count: int) -> tuple[Tensor, Tensor]:
@@ -180,7 +197,7 @@ class Data:
                 f"{count} of {len(labels)} training samples cannot be held out; hold out fewer, but at least 1"
             )
         is_built_in = self.origin is not None or self.name == "digits"
-        held = unused = self._choose(labels, count, proportional=not is_built_in)
+        held = unused = self._choose("train", count, proportional=not is_built_in)
         if self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
             inputs = self.train_inputs.cpu()
             inputs = inputs.float() if inputs.dtype == torch.bfloat16 else inputs  # which NumPy lacks
@@ -190,15 +207,31 @@ class Data:
             raise ConfigError(f"all training samples are copies of the {count} that are held out; hold out fewer")
         return held, unused
 
-    def _choose(self, targets: Tensor, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
+    def _choose(self, part: str, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
         """Return a mask (N,) of ``count`` samples: equally many of each class, or the same share of each."""
-        classes = targets.cpu().numpy() if self.task == "classification" else np.zeros(len(targets), dtype=np.int64)
+        targets, order = getattr(self, f"{part}_targets"), self.recorded_order(part)
+        classes = targets.cpu().numpy()[order] if self.task == "classification" else np.zeros_like(order)
         turn = turns(classes, rng("fixed choice", FIXED_SEED) if seed is None else rng("subset", seed))
         if proportional:
             turn = (turn + 0.5) / np.bincount(classes)[classes]
         chosen = np.zeros(len(classes), dtype=bool)
-        chosen[np.lexsort((classes, turn))[:count]] = True
+        chosen[order[np.lexsort((classes, turn))[:count]]] = True
         return torch.from_numpy(chosen).to(targets.device)
+
+
+def _order_among(order: np.ndarray, keep: Tensor) -> np.ndarray:
+    """Return what an order of all samples becomes when only those of the mask ``keep`` remain."""
+    mask = keep.cpu().numpy()
+    return (np.cumsum(mask) - 1)[order[mask[order]]]
+
+
+def with_tests_in_recorded_order(data: Data) -> Data:
+    """Return the data with its test samples moved into their recorded order."""
+    order = data.recorded_order("test")
+    if data.origin is None or np.array_equal(order, unchanged := np.arange(len(order))):
+        return data
+    origin = replace(data.origin, orders=(data.recorded_order(), unchanged))
+    return replace(data, test_inputs=data.test_inputs[order], test_targets=data.test_targets[order], origin=origin)
 
 
 def load(
@@ -218,9 +251,9 @@ def load(
 ) -> Data:
     """Load a data set into memory.
 
-    CIFAR-10, CIFAR-100 and Fashion-MNIST are recognised by their content, and give the same samples in the same order
-    from every layout: torchvision's, the original archives, the binary version, Hugging Face's Parquet files, and image
-    folders.
+    The samples have the order of their files. CIFAR-10, CIFAR-100 and Fashion-MNIST are recognised by their content,
+    and give the same runs from every layout: torchvision's, the original archives, the binary version, Hugging Face's
+    Parquet files, and image folders.
 
     Args:
         name: a dataset of ``aldsgd.data.catalogue``, such as digits, mnist or cifar10; or your own files, as
@@ -237,7 +270,7 @@ def load(
         classes: all class names, in order; use it if your own files may not contain every class. For a text, give its
             characters.
         table: the ``table`` of another site's data, so that both sites encode their columns in the same way.
-        file_order: keep the samples of a public data set in the order of its files, as earlier versions did.
+        file_order: let splits and subsets of a public data set follow the order of its files, as up to version 0.5.
 
     Raises:
         ConfigError: the name is unknown, or the data is missing, incomplete or damaged.
@@ -286,12 +319,13 @@ def load(
     from aldsgd.data.sample_order import fingerprint
 
     source = DATASETS[name]
-    copy = public_sets.obtain(name, source, root, download)
-    splits, class_names = (copy.splits, copy.class_names) if file_order else copy.in_standard_order(name)
-    arrays = [array for split in splits for array in (split.images, split.labels)]
+    files = public_sets.obtain(name, source, root, download)
+    copy = files if file_order else files.as_recorded(name)
+    arrays = [array for split in copy.splits for array in (split.images, split.labels)]
     data = Data.from_arrays(*arrays, source.classes, source.mean, source.std, name)
-    origin = Origin(name, str(root), fingerprint(splits), reordered=fingerprint(splits) != fingerprint(copy.splits))
-    return replace(data, class_names=class_names, origin=origin)
+    content = fingerprint(copy.splits, copy.orders)
+    origin = Origin(name, str(root), content, reordered=content != fingerprint(files.splits), orders=copy.orders)
+    return replace(data, class_names=copy.class_names, origin=origin)
 
 
 def in_file_order(data: Data) -> Data | None:
@@ -337,9 +371,11 @@ def _read_digits() -> dict[str, np.ndarray]:
 
 
 def content_hash(data: Data) -> str:
-    """SHA-256, shortened, of all samples and targets, in order."""
+    """SHA-256, shortened, of all samples and targets, in their recorded order."""
     digest = hashlib.sha256()
-    for tensor in (data.train_inputs, data.train_targets, data.test_inputs, data.test_targets):
+    for part, kind in product(PARTS, ("inputs", "targets")):
+        tensor = getattr(data, f"{part}_{kind}").cpu()
         digest.update(f"{tensor.dtype} {tuple(tensor.shape)}".encode())
-        digest.update(tensor.cpu().contiguous().view(torch.uint8).numpy().tobytes())
+        for index in torch.from_numpy(data.recorded_order(part)).split(1024):
+            digest.update(tensor.index_select(0, index).contiguous().view(torch.uint8).numpy())
     return digest.hexdigest()[:16]

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from typing import Any
 
 import numpy as np
 import torch
@@ -50,5 +51,11 @@ def label_noise(data: Data, shards: Sequence[np.ndarray], noisy: int, share: flo
         draws = rng("wrong labels", seed, worker)
         wrong = draws.permutation(shards[worker])[: round(share * len(shards[worker]))]
         labels[wrong] = (labels[wrong] + draws.integers(1, data.outputs, len(wrong))) % data.outputs
-    origin = after(data.origin, label_noise, shards, noisy, share, seed)
+    places = np.argsort(data.recorded_order())
+    origin = after(data.origin, _label_noise_again, [places[shard] for shard in shards], noisy, share, seed)
     return replace(data, train_targets=torch.from_numpy(labels).to(data.train_targets.device), origin=origin)
+
+
+def _label_noise_again(data: Data, places: Sequence[np.ndarray], *others: Any) -> Data:
+    """Repeat ``label_noise`` on the shards that have these places in the recorded order of ``data``."""
+    return label_noise(data, [data.recorded_order()[shard] for shard in places], *others)

@@ -1,9 +1,9 @@
-"""Load a public image data set: find a copy or download one, check it, and put its samples into the standard order."""
+"""Load a public image data set: find a copy or download one, and check it."""
 
 import os
 import warnings
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
@@ -13,7 +13,7 @@ from aldsgd.data.catalogue import DatasetInfo
 from aldsgd.data.copies import Copy, find_copies
 from aldsgd.data.downloads import downloading
 from aldsgd.data.formats import ADVICE, Samples
-from aldsgd.data.sample_order import SPLITS, Split, in_standard_order, reference_of, standard_labels
+from aldsgd.data.sample_order import SPLITS, Split, reference_of, standard_labels
 from aldsgd.data.torchvision_sets import fetch
 from aldsgd.support.errors import ConfigError
 
@@ -27,19 +27,23 @@ class CheckedCopy:
         splits: the training and the test set, in the order of the files.
         class_names: the names that the files give the classes.
         labels: the standard label of each of its labels; None unless its images are known to be the original ones.
+        orders: the indices that put each split into the order of the recorded runs.
     """
 
     path: Path
     splits: list[Split]
     class_names: tuple[str, ...] | None
     labels: np.ndarray | None
+    orders: tuple[np.ndarray, ...] | None = None
 
-    def in_standard_order(self, name: str) -> tuple[list[Split], tuple[str, ...] | None]:
-        """Return the splits and the class names of the recorded runs; those of the files if the images are others."""
+    def as_recorded(self, name: str) -> "CheckedCopy":
+        """Return the copy with the classes and the ``orders`` of the recorded runs, unless its images are others."""
         reference = reference_of(name)
         if reference is None or self.labels is None:
-            return self.splits, self.class_names
-        return in_standard_order(reference, self.splits, self.labels), reference.class_names
+            return self
+        splits = [replace(split, labels=self.labels[split.labels]) for split in self.splits]
+        orders = tuple(split.content_order()[p] for split, p in zip(splits, reference.permutations, strict=True))
+        return replace(self, splits=splits, class_names=reference.class_names, orders=orders)
 
 
 def obtain(name: str, source: DatasetInfo, root: Path, download: bool) -> CheckedCopy:

@@ -1,4 +1,4 @@
-"""Recognise a public data set by its images, and put the samples into the order of the recorded runs.
+"""Recognise a public data set by its images, and find the order in which the recorded runs had the samples.
 
 The order decides which worker gets which image and which images a subset contains, but every distribution of CIFAR
 stores the samples in a different order. Sorting the samples by the SHA-256 of their pixels, and duplicates by label,
@@ -130,21 +130,9 @@ def _stated_labels(names: Sequence[str], standard_names: Sequence[str]) -> list[
     return [known.get(simplify(name)) for name in names]
 
 
-def in_standard_order(reference: Reference, splits: Sequence[Split], labels: np.ndarray) -> list[Split]:
-    """Renumber the classes by ``labels`` (see ``standard_labels``) and reorder the samples."""
-    ordered = []
-    for split, permutation in zip(splits, reference.permutations, strict=True):
-        split = Split(split.images, labels[split.labels], split.checksums)
-        index = split.content_order()[permutation]
-        if not np.array_equal(split.checksums[index], split.checksums):
-            split = Split(split.images[index], split.labels, split.checksums[index])
-        ordered.append(Split(split.images, split.labels[index], split.checksums))
-    return ordered
-
-
-def fingerprint(splits: Sequence[Split]) -> str:
-    """Return a short hash of all images and labels, in their order."""
+def fingerprint(splits: Sequence[Split], orders: Sequence[np.ndarray] | None = None) -> str:
+    """Return a short hash of all images and labels, in these orders or else as they are."""
     digest = hashlib.sha256()
-    for split in splits:
-        digest.update(split.checksums.tobytes() + split.labels.astype("<i8").tobytes())
+    for split, order in zip(splits, orders or [slice(None)] * len(splits), strict=True):
+        digest.update(split.checksums[order].tobytes() + split.labels[order].astype("<i8").tobytes())
     return digest.hexdigest()[:16]

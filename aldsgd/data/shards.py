@@ -121,7 +121,9 @@ def shards_of(data, n: int, settings, names: Sequence[str] = ()) -> list[np.ndar
             raise ConfigError(f"{told} of {settings.min_shard}: lower it, or leave these rows out")
         return [*found.values()]
     seed = settings.seed if settings.split_seed is None else settings.split_seed
-    return split(data.train_targets, n, settings.split, seed, settings.dirichlet_alpha, settings.min_shard)
+    order = data.recorded_order()
+    shards = split(data.train_targets[order], n, settings.split, seed, settings.dirichlet_alpha, settings.min_shard)
+    return [order[shard] for shard in shards]
 
 
 def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, np.ndarray]:

@@ -68,7 +68,7 @@ def fingerprint_of(
     if callable(settings.schedule):
         found["schedule"] = plain(local.rehearse(settings.epochs * samples.steps))
     if with_split and not isinstance(settings.split, str):
-        found["split"] = [shard.tolist() for shard in samples.batches.shards]
+        found["split"] = samples.recorded_shards()
     return {part: digest(repr(value)) for part, value in found.items()}
 
 
@@ -85,7 +85,7 @@ def _outputs_of_fixed_weights(trained: nn.Module, data: Data) -> list[float]:
             tensor.uniform_(-1, 1).div_(math.sqrt(math.prod(tensor.shape[1:])))
         for buffer in model.buffers():
             buffer.uniform_(0.5, 1) if buffer.is_floating_point() else buffer.zero_()
-        index = torch.arange(min(4, len(data.train_inputs)), device=data.train_inputs.device)
+        index = torch.tensor(data.recorded_order()[:4], device=data.train_inputs.device)
         inputs = batch_of(data, torch.float64, index[None])[0][0].cpu()
         for is_training in (False, True):
             outputs = model.train(is_training)(inputs.clone())
@@ -95,7 +95,7 @@ def _outputs_of_fixed_weights(trained: nn.Module, data: Data) -> list[float]:
 
 def _loss_of_pattern(loss: Loss, data: Data, task: Task) -> Any:
     """Return the loss of fixed outputs, or its name if it rejects them."""
-    targets = data.train_targets[:32].clone()
+    targets = data.train_targets[data.recorded_order()[:32]]
     shape = (*targets.shape, data.outputs) if task.classes else targets.shape
     outputs = torch.arange(float(math.prod(shape)), device=targets.device).sin().view(shape) * 0.45 + 0.5
     with suppress(Exception), torch.no_grad(), drawing("test", 0):

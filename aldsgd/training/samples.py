@@ -56,6 +56,11 @@ class Samples:
         self.batches, self.second = Batches(*walk), Batches(*walk, second=True)
         self.draw, self.shared = algorithm.draw, torch.from_numpy(shared)
 
+    def recorded_shards(self) -> list[list[int]]:
+        """Return the shards as places in the recorded order, which are the same for every copy of the data."""
+        places = self.data.recorded_order().argsort()
+        return [places[shard].tolist() for shard in self.batches.shards]
+
     def judging(self, epoch: int, workers: Sequence[int], plan: EpochPlan) -> EpochPlan | None:
         """On what leaders are judged in each step of ``workers``, whose own mini-batches are ``plan``; None where these
         judge, or nothing of this. ``draw`` is a name of ``aldsgd.method.step.DRAWS``."""

@@ -104,7 +104,7 @@ class Execution:
     )
     file_order: bool = option(
         False,
-        "keep CIFAR and Fashion-MNIST in the order of their files, as earlier versions did; this is chosen "
+        "split CIFAR and Fashion-MNIST in the order of their files, as up to version 0.5; this is chosen "
         "automatically to continue an experiment that was started that way",
     )
     #: Whether ``experiments.running.placement`` may choose the jobs, the processes and the threads.

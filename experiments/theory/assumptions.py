@@ -98,7 +98,7 @@ def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict
     shards = [torch.from_numpy(shard) for shard in trainer.batches.shards]
     module = build()  # the architecture; its parameters are not read
     local = [Objective(module, inputs[shard], data.train_targets[shard], DECAY) for shard in shards]
-    pick = torch.from_numpy(np.random.default_rng(seed).permutation(len(inputs))[:CURVATURE_SAMPLES])
+    pick = torch.from_numpy(np.random.default_rng(seed).permutation(data.recorded_order())[:CURVATURE_SAMPLES])
     whole = Objective(module, inputs[pick], data.train_targets[pick], DECAY)
     probe = LeaderProbe(trainer, build(), every)
     shared = {"dataset": dataset, "model": model, "split": split, "seed": seed, "train_images": len(inputs)}

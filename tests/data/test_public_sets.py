@@ -41,10 +41,10 @@ def root(tmp_path_factory):
 
 
 def assert_equal(data, arrays):
-    for actual, expected in zip(
-        (data.train_inputs, data.train_targets, data.test_inputs, data.test_targets), arrays, strict=True
-    ):
-        np.testing.assert_array_equal(actual, expected)
+    """The arrays are the samples in their recorded order."""
+    for part, inputs, targets in zip(("train", "test"), arrays[::2], arrays[1::2], strict=True):
+        np.testing.assert_array_equal(getattr(data, f"{part}_inputs")[data.recorded_order(part)], inputs)
+        np.testing.assert_array_equal(getattr(data, f"{part}_targets")[data.recorded_order(part)], targets)
 
 
 def error_of(name, root, **options):
@@ -97,7 +97,7 @@ def test_class_folders_are_numbered_by_their_images(cifar, root, names):
     assert_equal(load("cifar10", root), cifar)
 
 
-def test_the_order_of_the_files_is_still_available(cifar, root):
+def test_file_order_makes_the_order_of_the_files_the_recorded_one(cifar, root):
     sets.write_python("cifar10", sets.shuffled(cifar), root)
     assert_equal(load("cifar10", root, file_order=True), sets.shuffled(cifar))
 

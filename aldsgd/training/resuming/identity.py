@@ -89,7 +89,7 @@ def identity_of(
         "exchanges": first_steps(algorithm, settings, samples.steps),
         "data": content_hash(data),
         "normalisation": [plain(value if value is None else value.tolist()) for value in (data.mean, data.std)],
-        "shards": digest(repr([shard.tolist() for shard in samples.batches.shards])),
+        "shards": digest(repr(samples.recorded_shards())),
         **{each.name: each.value for each in options},
         **beginning,
         "defaults": [each.name for each in options if each.usual],

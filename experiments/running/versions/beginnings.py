@@ -81,7 +81,7 @@ def _repeatable(produce: Callable[[], list[Any]]) -> list[Any]:
 def of_model(config: RunConfig, execution: Execution) -> list[Any]:
     """Return the structure of the initial model, and summaries of its weights, outputs, loss and gradient."""
     data = _samples(config, execution)
-    build, index = config.build(data), torch.arange(min(SAMPLES, len(data.train_inputs)))[None]
+    build, index = config.build(data), torch.tensor(data.recorded_order()[:SAMPLES])[None]
 
     def apply(model: nn.Module, dtype: torch.dtype) -> list[Any]:
         (inputs,), (targets,) = batch_of(data, dtype, index)
