@@ -37,10 +37,10 @@ def plot_tuned(search: Search, runs: FinalRuns) -> Figure:
     panels = [_Panel(name, methods, search.rank_by) for name, methods in problems.items()]
     if len(problems) == 1:
         panels = [_Panel(MODELS[model], panels[0].methods, model) for model in WORKERS]
-    pairs = {f"gain over {baseline.label}": {each.label: baseline.label for each in others}}
+    pairs = {f"minus {baseline.label}": {each.label: baseline.label for each in others}}
     for each in others:
         if each.original not in (None, baseline.label):
-            pairs.setdefault(f"gain over {each.original}", {})[each.label] = str(each.original)
+            pairs.setdefault(f"minus {each.original}", {})[each.label] = str(each.original)
 
     count = len(panels) + len(pairs)
     columns = 2 if narrow() else 4 if count == 4 else 3
@@ -122,4 +122,4 @@ def _plot_gains(
     names = [each.model if is_one_problem else f"({source_data.panel_letter(i)})" for i, each in enumerate(panels)]
     axes.set_xticks(range(len(panels)), names)
     axes.set(xlim=(-0.5, len(panels) - 0.5), xlabel="worker" if is_one_problem else "problem")
-    axes.set_ylabel("points" if scale == 100 else style.verbatim(quantity.name))
+    axes.set_ylabel("final gain (points)" if scale == 100 else style.verbatim(f"gain in {quantity.name}"))

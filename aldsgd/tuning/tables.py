@@ -80,10 +80,10 @@ def describe_setting(search: Search, runs: FinalRuns) -> str:
     records = [next(iter(own.values())).config for own in runs.values()]
     configs = [SimpleNamespace(**{"train_images": None, "precision": None} | record) for record in records]
     on_graphs = [record for record in records if record["graph"]]
-    rotations = {f"{each['graphs']} rotating graphs" if each["graphs"] > 1 else "no rotation" for each in on_graphs}
     parts = [
         {amount(record["workers"], "worker") for record in records},
-        {f"{graph_name(record['graph'])} ({listed(sorted(rotations))})" for record in on_graphs},
+        {graph_name(record["graph"]) for record in on_graphs},
+        {f"{record['graphs']} rotating graphs" if record["graphs"] > 1 else "no rotation" for record in on_graphs},
         {describe_split([record]) for record in records},
     ]
     shared = [describe_runs(configs), *(part.pop() for part in parts if len(part) == 1), *search.changed]
@@ -111,7 +111,11 @@ def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[_L
     ]
     note = f"{_describe_ranking(search)} {describe_setting(search, runs)}"
     return _make_table(
-        " ".join(filter(None, caption)), lines, notes=shorten(note, MAX_NOTE, placeholder=" ..."), **fields
+        " ".join(filter(None, caption)),
+        lines,
+        title="Tuned methods",
+        notes=shorten(note, MAX_NOTE, placeholder=" ..."),
+        **fields,
     )
 
 
@@ -198,7 +202,8 @@ def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False) ->
         ]
     subject = f"Final {unit.label}, and gain over {baseline.label}"
     shown = {**MODELS, bytes_title: f"{bytes_title} sent"}
-    return _results_table(scores, runs, subject, lines, title="Tuned methods", shown=shown, secondary=[bytes_title])
+    secondary = [bytes_title, "gain, mean" if search.rank_by == "worst" else "gain, worst"]
+    return _results_table(scores, runs, subject, lines, shown=shown, secondary=secondary)
 
 
 def main_table(scores: Scores, runs: FinalRuns) -> Table:
@@ -215,6 +220,4 @@ def main_table(scores: Scores, runs: FinalRuns) -> Table:
                 gains.setdefault(f"{label} minus {each.original}", {})[problem] = cell
     lines: list[_Line] = [{"method": label, **cells} for label, cells in (results | gains).items()]
     shown = {problem: problem for problem in search.problems}  # a user's name may be one that other tables reword
-    return _results_table(
-        scores, runs, f"Final {unit.label} of the {MODELS[model]}", lines, title="Tuned methods", shown=shown
-    )
+    return _results_table(scores, runs, f"Final {unit.label} of the {MODELS[model]}", lines, shown=shown)

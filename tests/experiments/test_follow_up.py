@@ -164,7 +164,7 @@ def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
     assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "at the edge of the search" in ended.out
     (tex,) = tmp_path.glob("one/tuned_????????.tex")
     for text in (tex.read_text(), tex.with_suffix(".caption.tex").read_text()):
-        assert "(no rotation)" in text and text.count("digits") == 1
+        assert "no rotation" in text and text.count("digits") == 1
     assert all(fixed in tex.with_suffix(".search.tex").read_text() for fixed in ("budget=0.5", "memory=0"))
     assert r"\begin{table}" in tex.read_text() and height_in_inches(tex.with_suffix(".pdf")) <= 4.5
     table = pd.read_csv(tex.with_suffix(".csv"), comment="#", index_col="method")
