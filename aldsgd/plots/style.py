@@ -246,7 +246,8 @@ def lay_out(fig: Figure, dpi: float | None = None) -> None:
         fig.set_layout_engine(None)
 
 
-def _render(fig: Figure, suffix: str) -> bytes:
+def render(fig: Figure, suffix: str) -> bytes:
+    """Return a figure as the content of a ".pdf" or ".png" file."""
     made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
     fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(_LEFT_OUT[suffix]))
     return made.getvalue()
@@ -259,7 +260,7 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     """
     lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
-    contents = dict(zip(_LEFT_OUT, run_all([partial(_render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
+    contents = dict(zip(_LEFT_OUT, run_all([partial(render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
     written = [write_output(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
     if text := caption_of(fig):
         write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())

@@ -2,6 +2,7 @@
 
 import io
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, fields
 from functools import partial
 from pathlib import Path
@@ -16,7 +17,7 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import python, scalar
 from aldsgd.support.errors import ConfigError, brief, whole
-from aldsgd.support.outputs import write_beside
+from aldsgd.support.outputs import write_beside, write_output
 from aldsgd.support.paths import user_path
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import to_latex, width_beside
@@ -84,6 +85,15 @@ class Comparison:
             style.lay_out(figure := plot_tuned(self.scores.search, self.runs))
         return figure
 
+    def plot_leaders(self, *names: str) -> "Figure":
+        """Draw who leads in the final runs of AL-DSGD and its variants. ``names`` select a method or a problem."""
+        from aldsgd.records.leader_figure import draw_leaders
+
+        keys = [each.key for each in self.scores.search.contenders if {*names} <= {each.label, each.problem}]
+        if not keys:
+            raise ConfigError(f"{brief(names)} is not one method and problem of: {', '.join(self.runs)}")
+        return draw_leaders([(key, run) for key in keys for run in self.runs.get(key, {}).values()])
+
     def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
         r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
         return to_latex(main_table(self.scores, self.runs), label, width_beside(_checked_width(width)))
@@ -92,6 +102,7 @@ class Comparison:
         """Write the files that the command writes, and return their paths.
 
         NAME.tex is the table, NAME.search.tex has the ranges and the chosen values, and NAME.csv all numbers.
+        NAME.pdf and NAME.leaders.pdf are the figures.
         """
         from aldsgd.plots import sheets, style
         from aldsgd.tuning.figure import plot_tuned
@@ -100,6 +111,8 @@ class Comparison:
         stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
         with sheets.sheet(_checked_width(width)):
             figures = style.save(plot_tuned(self.scores.search, self.runs), stem)
+        with suppress(ConfigError):  # no method has leaders, or too many have
+            figures += [write_output(Path(f"{stem}.leaders.pdf"), style.render(self.plot_leaders(), ".pdf"))]
         texts = {
             ".tex": self.to_latex(width, label=stem.name),
             ".search.tex": to_latex(search_table(self.scores, self.runs), f"{stem.name}.search", width_beside(width)),

@@ -68,7 +68,7 @@ def as_fields(values: Mapping[str, Any]) -> dict[str, Any]:
 
 def shared_fields(build: Callable[[], nn.Module] | str, data: Data, loss: Loss | None) -> dict[str, Any]:
     """Return the fields of the data, the loss and the model. Its first weights count, as they may come from a file."""
-    content = content_hash(data), plain([data.mean, data.std, data.task, data.outputs])
+    content = content_hash(data), plain([data.mean, data.std, data.task, data.outputs, data.recorded_order()])
     found = {"dataset": data.name, "data_content": digest(repr(content))} | as_fields({"loss": loss} if loss else {})
     if isinstance(build, str):
         return found | {"model": build}
@@ -92,5 +92,5 @@ def method_fields(methods: Mapping[str, tuple[Method, Algorithm]]) -> dict[str, 
         if owners.setdefault(source, code) != code:  # two classes differ in something that the hash does not see
             source += label
         # No command has a method of this name, so none can take the run for one of its own.
-        found[label] = {"method": f"python:{entry.label}", "code_source": digest(repr([entry.name, source, edits()]))}
+        found[label] = {"method": f"python:{entry.label}", "method_source": digest(repr([entry.name, source, edits()]))}
     return found

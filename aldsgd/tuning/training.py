@@ -95,7 +95,7 @@ class Setup:
         settings, usual = vars(Settings(**self.settings_of(job))), vars(Settings())
         values = {name: value for name, value in settings.items() if name in (*ALWAYS, "split") or value != usual[name]}
         parts = discovery.nested_methods(self.entry, job.options, None)
-        values |= {f"method_{name}": value for _, chosen in parts for name, value in chosen.used().items()}
+        values |= {f"option_{name}": value for _, chosen in parts for name, value in chosen.used().items()}
         values |= {"workers": self.graphs[0].n, "graph": None, "graphs": 1}
         if parts[-1][0].graph:
             values["graph"], values["graphs"] = self.graphs[0].name.removesuffix(":A"), len(self.graphs)

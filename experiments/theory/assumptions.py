@@ -24,11 +24,11 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from aldsgd import DPSGD
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
-from baselines.dpsgd import DPSGD
 from experiments.report.statements import Case, Statement, allowed_step, at_most, gaps, intervals, named
 from experiments.shared.theory_common import Frame, Frames, add_data, kept, script
 

@@ -19,6 +19,7 @@ from aldsgd.tuning import training
 from experiments import run
 from experiments.cli import tuned_comparison
 from tests.helpers.calling import call
+from tests.test_readme import listing
 
 SMALL = dict(graph=ring(4), epochs=1, lr=[0.1, 0.4], tuning_seeds=[7], seeds=[0])
 CELL = """
@@ -70,6 +71,9 @@ def test_an_interrupted_comparison_trains_only_what_is_missing(digits, trained, 
     for _ in range(2):
         resumed = compare(*arguments, **SMALL, folder=tmp_path)
         assert len(trained) == 6 + 6 and resumed.frame.equals(whole.frame) and resumed.trials.equals(whole.trials)
+    assert len(resumed.plot_leaders().subfigs) == 1 and resumed.plot_leaders("AL-DSGD")
+    with pytest.raises(ConfigError, match="D-PSGD, AL-DSGD"):
+        resumed.plot_leaders("ALDSGD")
     assert read_results(tmp_path)["key"].nunique() == 6
 
 
@@ -170,6 +174,7 @@ def test_the_command_gives_the_main_table_of_the_library(tmp_path, monkeypatch):
     for suffix in (".tex", ".search.tex", ".csv", ".trials.csv"):
         assert tex.with_suffix(suffix).read_text().replace(tex.stem, "main") == Path(f"main{suffix}").read_text()
 
+    assert tex.with_suffix(".leaders.pdf").exists()
     method, data = DPSGD(star(4)), load("digits")
     alone = train(
         method,
@@ -209,3 +214,13 @@ def test_a_users_module_may_have_the_name_of_a_baseline(tmp_path):
     variables = os.environ | {"PYTHONPATH": str(Path(__file__).parents[2])}
     done = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True)
     assert done.returncode == 0 and "| Mine" in done.stdout, done.stderr
+
+
+@pytest.mark.long
+def test_the_guide_gives_a_main_table(notebook, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    notebook(listing("rested").partition("result = ")[0])
+    shorter = "epochs=1, batch=64, lr=[0.1, 0.4], tuning_seeds=[7], seeds=[0]"
+    notebook(listing("main_table").replace("jobs=2", shorter))
+    rows = [row.split(" & ") for row in capsys.readouterr().out.splitlines() if row.startswith(("MATCHA &", "Ours"))]
+    assert [(row[0], len(row)) for row in rows] == [("MATCHA", 5), ("Ours", 5), ("Ours minus AL-DSGD", 5)]
