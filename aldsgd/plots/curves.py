@@ -7,12 +7,11 @@ from matplotlib.axes import Axes
 
 from aldsgd.plots import source_data, style
 from aldsgd.plots.looks import SPARE, Look, looks
-from aldsgd.records.keys import without_folders
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.tables.curves import Quantity, curve
 from aldsgd.tables.headings import MODELS
-from aldsgd.tables.words import graph_letters
+from aldsgd.tables.words import graph_letters, without_folder
 
 #: Of more curves than this, only so many have a colour and a name. The others are grey, and none has an interval.
 MOST_LOOKS = len(SPARE)
@@ -52,7 +51,7 @@ def record_source(
     record = next(iter(runs.values())).config
     described = {
         "quantity": quantity.label,
-        "dataset": without_folders(record).get("dataset"),
+        "dataset": without_folder(record["dataset"]),
         "method": label,
         "graphs": graph_letters(record),
         "worker": title if title in MODELS else "all",

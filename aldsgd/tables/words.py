@@ -8,6 +8,7 @@ from typing import Any
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.records.keys import file_name_only, without_folders
 from aldsgd.support.choices import BY_COLUMN
+from aldsgd.support.paths import PATH_PREFIXES
 from aldsgd.training.options import TrainingOptions
 
 #: Recorded name of a data set or a model -> what a reader calls it, where that is another.
@@ -80,12 +81,17 @@ def span(numbers: Iterable[int]) -> str:
     return " to ".join(map(str, dict.fromkeys((found[0], found[-1]))))
 
 
+def without_folder(value: str) -> str:
+    """Return a value such as ``table:data/sales.csv`` without its folders, whether the path is absolute or not."""
+    return file_name_only(value.replace(":", ":/", 1) if value.startswith(PATH_PREFIXES) else value)
+
+
 def plain_name(name: str) -> str:
     """Return what a reader calls a recorded data set or model."""
     module, _, own = name.partition(":")
     if module.endswith(".four_texts"):
         return "Pythia-14M" if own == "Pretrained" else f"four texts as {own.partition('_')[0]}"
-    return SPOKEN.get(name, file_name_only(name))
+    return SPOKEN.get(name, without_folder(name))
 
 
 def describe_runs(configs: Sequence[Any]) -> str:
@@ -110,7 +116,7 @@ def graph_name(graph: str) -> str:
         return f"the paper's {level[1]} % graph"
     if number := re.fullmatch(r"matcha:(\d)", graph):
         return f"MATCHA's graph {number[1]}"
-    return f"graph {CONDITIONS.get(graph) or file_name_only(graph)}"
+    return f"graph {CONDITIONS.get(graph) or without_folder(graph)}"
 
 
 def graph_letters(config: Mapping) -> str:

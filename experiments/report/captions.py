@@ -4,12 +4,11 @@ import re
 from collections.abc import Callable, Iterable
 
 from aldsgd.data.catalogue import CLASSIFICATION_SETS
-from aldsgd.records.keys import file_name_only
 from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import WHEN
 from aldsgd.tables.cells import Unit
-from aldsgd.tables.words import CONDITIONS, SPOKEN, graph_name, listed, plain_name, precision_note, span
+from aldsgd.tables.words import CONDITIONS, SPOKEN, graph_name, listed, plain_name, precision_note, span, without_folder
 from experiments.study.results import Results
 
 PRESETS = {
@@ -38,7 +37,7 @@ def spoken(name: str) -> str:
     def part(text: str) -> str:
         number = re.search(r"[\d.]+$", text)
         known = CONDITIONS.get(re.sub(r"[\d.]+$", "N", text))
-        return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, file_name_only(text))
+        return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, without_folder(text))
 
     return ", ".join(map(part, name.split(", ")))
 

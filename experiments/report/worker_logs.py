@@ -11,14 +11,13 @@ import pandas as pd
 
 from aldsgd.files.encodings import read_text
 from aldsgd.files.rows import Rows, split_rows
-from aldsgd.records.keys import without_folders
 from aldsgd.records.listings import all_lists, read_experiment
 from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table, Unit, shown_text
 from aldsgd.tables.curves import NAMES, Quantity, Summary
-from aldsgd.tables.words import graph_letters
+from aldsgd.tables.words import graph_letters, without_folder
 from baselines.discovery import METHODS
 from experiments.report import comparison
 from experiments.report.selections import relabelled
@@ -114,7 +113,7 @@ def log_of_runs(row: Row, metric: str | None = None) -> WorkerLog:
         unit,
         quantity_of(column, unit.on),
         about,
-        dataset=without_folders(first.config)["dataset"],
+        dataset=without_folder(first.config["dataset"]),
         graphs=graph_letters(first.config),
         curve_end=curve_end,
     )

@@ -75,13 +75,35 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     return [copies[path.name] for path in written]
 
 
+def _users_sections(writer: Writer, studies: Sequence[Study]) -> list[Section]:
+    """Return the experiments that the user has started, and then those that only share runs with them.
+
+    One of the latter is left out if it is incomplete and has no run to add.
+    """
+    loaded = [(study, study.load(writer.results)) for study in studies]
+    started = run_all([partial(writer.study_section, study) for study, results in loaded if results.listed])
+    sections = list(filter(None, [*started, *map(writer.changed_section, changed_experiments(writer.results))]))
+    shown = _keys_of(sections)
+    others = [
+        partial(writer.study_section, study)
+        for study, results in loaded
+        if not results.listed and (not results.num_missing or any(run.key not in shown for *_, run in results))
+    ]
+    return [*sections, *filter(None, run_all(others))]
+
+
+def _keys_of(sections: Sequence[Section]) -> set[str]:
+    return {key for section in sections for part in section.parts for key in part.keys}
+
+
 def _build(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
-    made = run_all([partial(writer.study_section, study) for study in studies])
-    sections = list(filter(None, [*made, *map(writer.changed_section, changed_experiments(results))]))
-    shown = {key for section in sections for part in section.parts for key in part.keys}
-    logs = [] if is_ours else logs_outside_experiments(results, shown)
+    if is_ours:
+        sections = list(filter(None, run_all([partial(writer.study_section, study) for study in studies])))
+    else:
+        sections = _users_sections(writer, studies)
+    logs = [] if is_ours else logs_outside_experiments(results, _keys_of(sections))
     if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
         sections.append(writer.runs_section(logs))
     if not sections:

@@ -3,7 +3,7 @@
 import io
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from importlib import import_module
 from pathlib import Path
@@ -15,19 +15,21 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call, find
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.support.outputs import write_output
+from aldsgd.support.paths import PATH_PREFIXES
 from aldsgd.tables.cells import Table
 from aldsgd.tables.layouts import to_csv
+from aldsgd.tables.words import without_folder
 from experiments.report.claim_verdicts import QUESTIONS, Question
 from experiments.report.layouts import to_latex
 from experiments.report.paper import wording
 from experiments.report.paper.effect import effect_name, effect_table, values_text
-from experiments.report.paper.full_size_curves import curves_table
+from experiments.report.paper.full_size_curves import curves_table, describe_missing_curves, load_levels
 from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
-from experiments.study.results import Results
+from experiments.study.results import Results, describe_missing
 from experiments.study.sweep import Sweep
 from figures import style
 from figures.catalogue import draw_functions, save_figures
@@ -97,9 +99,38 @@ class Section(NamedTuple):
 
 
 def _shareable(folder: Path) -> str:
-    """Return a folder relative to the working directory, or else with a placeholder for its private path."""
-    folder, here = folder.resolve(), Path.cwd().resolve()
-    return folder.relative_to(here).as_posix() if folder.is_relative_to(here) else f"{_PLACEHOLDER}/{folder.name}"
+    """Return a folder's name, after a placeholder unless it is in the working directory."""
+    folder = folder.resolve()
+    return folder.name if folder.parent == Path.cwd().resolve() else f"{_PLACEHOLDER}/{folder.name}"
+
+
+def _without_folders(experiment: ChangedExperiment) -> ChangedExperiment:
+    """Return an experiment that names its files alone, unless only their folders distinguish the values of a sweep."""
+    names, note = {word: without_folder(word) for word in experiment.changes}, experiment.change_note
+    if len(set(names.values())) < len(names):
+        return experiment
+    for word, name in names.items():
+        note = note.replace(word, name)
+
+    def shown(values: Mapping[str, object]) -> dict[str, object]:
+        return {key: without_folder(value) if isinstance(value, str) else value for key, value in values.items()}
+
+    comparisons = [each._replace(values=[*map(shown, each.values)]) for each in experiment.comparisons]
+    changes = [names[word] for word in experiment.changes]
+    return replace(experiment, changes=changes, change_note=note, comparisons=comparisons)
+
+
+def _with_placeholders(arguments: Sequence[str]) -> list[str]:
+    """Return the arguments of a command with a placeholder for the folder of each file that they name."""
+    words, option = [], ""
+    for word in arguments:
+        option = word if word.startswith("--") else option
+        if word.startswith(PATH_PREFIXES):
+            word = without_folder(word).replace(":", f":{_PLACEHOLDER}/", 1)
+        elif option == "--init" and word not in (option, "none"):
+            word = f"{_PLACEHOLDER}/{Path(word).name}"
+        words.append(word)
+    return words
 
 
 def _first_values(arguments: Sequence[str]) -> list[str]:
@@ -165,6 +196,7 @@ class Writer:
 
     def changed_section(self, experiment: ChangedExperiment) -> Section | None:
         """Return the section of a sweep, an edit or a changed setting, or None if its runs are gone."""
+        experiment = _without_folders(experiment)
         try:
             if not (script := find(experiment.script)):
                 raise ConfigError(f"there is no script {plain(experiment.script)}")
@@ -176,7 +208,8 @@ class Writer:
             return None
         study = load_study(script.name) if is_study(script) else None
         folder = "results" if experiment.uses_recorded_runs else _shareable(self.results)
-        command = call(script.name, *experiment.arguments(), *["--show"] * bool(study), results=folder)
+        arguments = _with_placeholders(experiment.arguments())
+        command = call(script.name, *arguments, *["--show"] * bool(study), results=folder)
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
         if study and not isinstance(study, ListedStudy) and len(points) == 1:
             figures = save_figures(study, points[0], self.out / experiment.name, self.width)
@@ -185,7 +218,7 @@ class Writer:
             # A sweep's own table has only the rows that it affects, so it lacks the baselines and the control.
             first = sweeps[0].points[0]
             note = f"{first.results.change_note} These rows have {values_text(first.values)}.".strip()
-            command = call(script.name, *_first_values(experiment.arguments()), "--show", results=folder)
+            command = call(script.name, *_first_values(arguments), "--show", results=folder)
             parts.append(
                 self._table_part(experiment.name, study, replace(first.results, change_note=note), command, [])
             )
@@ -199,9 +232,17 @@ class Writer:
         if wanted := question.evidence:
             curves = curves_table(self.results)
             rows = curves.rows[["method", "graphs", *wanted.columns]]
-            table = curves._replace(rows=rows, title=wanted.title, caption=wanted.caption)
+            caption = f"{wanted.caption} {describe_missing_curves(load_levels(self.results))}".strip()
+            table = curves._replace(rows=rows, title=wanted.title, caption=caption)
             evidence.append(self._part(wanted.name, table, call("tables", "--table", "full_size_curves"), []))
         return Section(question.text, parts, str(question.answer(self.results)), evidence=evidence)
+
+    def _note_on_full_size(self, study: Study) -> str:
+        """Count the missing full-size runs of a study that has too few of them for a table, which would say so."""
+        full_size = study.load(self.results, "paper")
+        if not full_size.has_runs or "paper" in study.presets_shown_with(self.results, study.load(self.results).preset):
+            return ""
+        return f"The full-size runs are too few for a table. {describe_missing(full_size.rows)}"
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
@@ -212,7 +253,8 @@ class Writer:
             print(f"left out: {error}", file=sys.stderr)
             return None
         if study.name in QUESTIONS and not is_extended(study):
-            return self._answered_section(QUESTIONS[study.name], parts)
+            section = self._answered_section(QUESTIONS[study.name], parts)
+            return section._replace(note=self._note_on_full_size(study))
         script = find(study.name)
         about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
         return Section(about + " (extended study)" * is_extended(study), parts)

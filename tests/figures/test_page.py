@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import shutil
 import socket
 import subprocess
@@ -16,14 +17,14 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.theory.setting import Setting
-from experiments import convergence, main_result
+from experiments import ablation, convergence, main_result
 from experiments.running.configuration import RunConfig
 from experiments.study.stored_trials import RecordedConfig
 from figures.all import draw
 from figures.common import script
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import PAGE_TABLES, PAPER_OUTPUTS, run_study
+from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS, run_study
 
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
@@ -225,6 +226,19 @@ def test_the_numbers_of_each_answer_are_in_the_tables_of_its_section(ours, open_
             assert f"{sent['AL-DSGD on MATCHA', '53.8 %'] / sent['MATCHA', '53.8 %']:.2f} times" in answer
 
 
+def test_each_section_and_each_full_size_table_counts_the_missing_full_size_runs(ours, open_page):
+    page, full_size = open_page(ours), ablation.STUDY.load(ROOT / "results", "paper")
+    sections = page.locator("section:has(.answer)").all_inner_texts()
+    counted = [re.search(r"(\d+) of (\d+) planned runs", text) for text in sections]
+    assert len(counted) == 6 and all(counted)
+    planned = sum(len(row.seeds) for row in full_size.rows)
+    assert counted[-1].groups() == (str(planned - len(full_size)), str(planned))
+    for table in page.locator(".evidence").all():
+        seeds = [int(row[2]) for row in table.locator("tbody tr").evaluate_all(CELLS)]
+        count = f"{5 * len(seeds) - sum(seeds)} of {5 * len(seeds)} planned runs"
+        assert count in table.inner_text() and count in paper_tables.table("full_size_curves", ROOT / "results").caption
+
+
 def test_the_page_has_each_limitation_of_the_readme(ours, open_page):
     section = (ROOT / "README.md").read_text(encoding="utf-8").split("## Limitations\n")[1].split("\n## ")[0]
     plain = re.sub(r"<!--.*?-->|\]\(.*?\)|[\[`*]", "", section)
@@ -253,7 +267,7 @@ def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours
     assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
     assert page.locator("figure img:visible").first.get_attribute("src").endswith(".phone.png") == (width == PHONE)
     files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
-    assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_OUTPUTS)
+    assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_FIGURES)
     assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
 
 
@@ -329,13 +343,31 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
     assert "--lambda-n 0.4 --seeds 0 --show" in of_sweep.locator("pre").text_content()
     assert sum("Effect of lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
     assert page.locator('table[data-name="other_runs"]').count() == 0
+    effects = page.locator("section:has(h3:has-text('Effect of')) figcaption, h3:has-text('Effect of') + div + .note")
+    assert effects.count() >= 4 and all("no conclusion may be drawn" in text for text in effects.all_text_contents())
+
+
+@pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
+def test_the_page_of_a_variant_has_no_experiment_that_was_never_started(tmp_path, monkeypatch, open_page):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "paged_soft.py").write_text("from aldsgd import ALDSGD\n\n\nclass Soft(ALDSGD):\n    pass\n")
+    options = "--preset", "smoke", "--methods", "paged_soft:Soft", "--seeds", 0, "--jobs", 1
+    assert run_study(main_result, *options, "--results", "users/alice/mine").code == 0
+    assert script("all", draw, ["--page", "--results", "users/alice/mine"]) == 0
+
+    page = open_page(tmp_path / "my_figures/mine")
+    assert page.locator("section h2").all_inner_texts() == ["1. main_result with --methods paged_soft:Soft"]
+    assert "Incomplete" not in page.content() and "alice" not in page.content()
+    assert page.inner_text("pre").endswith("--results PATH/TO/mine")
 
 
 @pytest.mark.filterwarnings("ignore:.*the further graphs are copies")
 @pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
-def test_a_users_page_names_their_files_without_the_folders(tmp_path, monkeypatch):
-    (private := tmp_path / "privatehome").mkdir()
+@pytest.mark.parametrize("is_absolute", [True, False])
+def test_a_users_page_has_placeholders_for_the_folders_of_their_files(is_absolute, tmp_path, monkeypatch, open_page):
     monkeypatch.chdir(tmp_path)
+    (private := (tmp_path if is_absolute else Path()) / "privatehome").mkdir()
     rows = [f"{index / 200},{index * 37 % 200 / 200},{'yes' if index > 100 else 'no'}\n" for index in range(200)]
     (private / "sales.csv").write_text("a,b,sold\n" + "".join(rows))
     (private / "ring.txt").write_text("".join(f"{worker} {(worker + 1) % 8}\n" for worker in range(8)))
@@ -350,10 +382,13 @@ def test_a_users_page_names_their_files_without_the_folders(tmp_path, monkeypatc
         write_run(private / "mine", RecordedConfig(record), [0.5] * 8)
     write_experiment(private / "mine", "own_list", "cpu", [("mine", 0, old[0])])
 
-    monkeypatch.chdir(ROOT)
     assert script("all", draw, ["--page", "--results", str(private / "mine"), "--out", str(tmp_path / "out")]) == 0
     files = {path: path.name.encode() + path.read_bytes() for path in (tmp_path / "out").rglob("*") if path.is_file()}
     assert b"sales.csv" in files[tmp_path / "out" / "index.html"]
     assert {
         path.name: re.findall(rb".{0,40}privatehome", text) for path, text in files.items() if b"privatehome" in text
     } == {}
+    commands = open_page(tmp_path / "out").locator("pre").all_text_contents()
+    command = next(command for command in commands if "--graph file:PATH/TO/ring.txt" in command)
+    shown = run_study(main_result, *shlex.split(command.replace("PATH/TO", str(private)))[3:])
+    assert shown.code == 0 and "| D-PSGD" in shown.out and "Not recorded" not in shown.out, shown.err

@@ -22,6 +22,8 @@ PAPER_OUTPUTS = [
     "paper_communication",
     "paper_ablation",
 ]
+#: A figure of the small network has its preset in its name.
+PAPER_FIGURES = [name if name == "main_result" or "." in name else f"{name}.mid" for name in PAPER_OUTPUTS]
 PAGE_TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
 
 

@@ -9,7 +9,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Label, Table, Unit
-from aldsgd.tables.words import describe_runs, describe_split, listed, shareable, span, symbol
+from aldsgd.tables.words import describe_runs, describe_split, listed, span, symbol
 from experiments.report.conditions import rounding_note
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
@@ -95,7 +95,7 @@ def _rounding_note(sweep: Sweep, outcomes: Sequence[Outcome]) -> str:
 def _setting(configs: Sequence[RunConfig]) -> str:
     """Return the sentence on what was trained. The graph and the learning rate are named if all runs share them."""
     graphs = {wording.level_of(config) for config in configs if config.uses_graph}
-    on_graphs = f" on the {shareable({'graph': graphs.pop()})['graph']} graphs" if len(graphs) == 1 else ""
+    on_graphs = f" on the {graphs.pop()} graphs" if len(graphs) == 1 else ""
     split = describe_split({"split": config.split, "dirichlet_alpha": config.dirichlet_alpha} for config in configs)
     rates = {config.lr for config in configs}
     rate = f", learning rate {value_text(rates.pop())}" if len(rates) == 1 else ""
@@ -109,12 +109,11 @@ def describe_sweep(sweep: Sweep) -> str:
     configs = [outcome.row.config for outcome in outcomes]
     counts = [len(outcome.row.runs) for outcome in outcomes if outcome.row.runs]
     results = sweep.points[0].results
-    scale = wording.SCALES[results.preset] if results.preset in ("smoke", "cpu") else ""
     sentences = [
         "" if sweep.names == [CODE] else f"The {sweep.reference} is {values_text(sweep.default.values)}.",
         _setting(configs),
         results.change_note,
-        wording.DIGITS if configs[0].dataset == "digits" else scale,
+        wording.scale_note(results),
         f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
         *wording.comparison_notes(sweep.default.results),
         describe_missing(sweep.compared_rows),

@@ -13,9 +13,10 @@ from aldsgd.tables.headings import MODELS
 from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_to_reach, bytes_to_stay, target_accuracy
-from experiments.report.paper.full_size import FullSizeRuns, count_seeds, describe_setting
+from experiments.report.paper.full_size import TRIALS, FullSizeRuns, count_seeds, describe_setting
 from experiments.report.paper.rules import Verdict
-from experiments.study.results import Row
+from experiments.shared.scales import SEEDS
+from experiments.study.results import Row, describe_missing
 
 #: Level of the graphs -> the runs whose curves are shown. The first one sets the target accuracy.
 _SHOWN = {
@@ -96,9 +97,17 @@ def _describe_targets(levels: Levels) -> str:
     return f"The target is {targets}, which is 95 % of the baseline's final accuracy."
 
 
+def describe_missing_curves(levels: Levels) -> str:
+    """Return the sentence that counts the missing runs of these levels, or "" if there are none."""
+    runs = {row.config.key: row.runs for rows in levels.values() for row in rows}
+    trials = [TRIALS[name] for level in levels for name in _SHOWN[level]]
+    return describe_missing([Row(trial, SEEDS["paper"], runs.get(trial.config.key, {})) for trial in trials])
+
+
 def describe_levels(levels: Levels) -> str:
     """Return the sentences on the target and on the runs."""
-    return f"{_describe_targets(levels)} {describe_setting([row for rows in levels.values() for row in rows])}"
+    setting = describe_setting([row for rows in levels.values() for row in rows])
+    return f"{_describe_targets(levels)} {setting} {describe_missing_curves(levels)}".strip()
 
 
 def _mean_cell(row: Row, measure: Callable[[Run], float], digits: int) -> Cell:

@@ -4,11 +4,10 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from aldsgd.graphs.paper import EXCHANGED
-from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Label, Table, scaled
-from aldsgd.tables.words import capitalized, listed, plain_name, precision_note, span
+from aldsgd.tables.words import capitalized, listed, plain_name, precision_note, span, without_folder
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial, is_variant
 from experiments.study.overrides import PAPER_METHODS, method_name
@@ -33,7 +32,7 @@ _ASSUMED = "The authors give no settings for CIFAR-100, so we assume those for C
 DIGITS = "Rankings on the digits need not hold on CIFAR."
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare: the baselines stay on one graph, A, while AL-DSGD "
+    AUTHORS: "As the authors compare, by our reading of their code: the baselines stay on one graph, A, while AL-DSGD "
     "rotates between graphs. The authors' D-PSGD uses only some of the edges.",
     AUTHORS_SCHEDULE: "The authors' D-PSGD alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
@@ -103,7 +102,7 @@ def name_of(row: Row) -> str:
 def level_of(config: RunConfig) -> str:
     """Return the paper's name of a sparsity level, such as "53.8 %". Any other graph keeps its own name."""
     if not config.graph.startswith("paper:"):
-        return file_name_only(config.graph)
+        return without_folder(config.graph)
     return f"{config.graph.removeprefix('paper:').removesuffix(EXCHANGED)} %"
 
 
@@ -140,6 +139,14 @@ def _departures(configs: Sequence[RunConfig], preset: str) -> list[str]:
     return [*(text for base, text in _OTHER_WEIGHTS.items() if base in bases), _ASSUMED if is_assumed else ""]
 
 
+def scale_note(results: Results) -> str:
+    """Return the sentences on how far the results carry. Changed settings are no longer those of the authors."""
+    scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES.get(results.preset, "")
+    if results.rows[0].config.dataset != "digits":
+        return scale
+    return f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
+
+
 #: The word with which ``setting`` begins.
 SETTING = "Setting:"
 
@@ -155,9 +162,6 @@ def setting(results: Results) -> str:
     subset = f" ({first.train_images:,} training images)" if first.train_images else ""
     levels = {level_of(config) for config in configs}
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
-    scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
-    if first.dataset == "digits":
-        scale = f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
     learning_rates = distinct(f"{config.lr:g}" for config in configs)
     precision = precision_note(config.precision for config in configs)
     sentences = [
@@ -165,7 +169,7 @@ def setting(results: Results) -> str:
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
         f"{amount(first.epochs, 'epoch')}, learning rate {learning_rates}{precision}.",
         results.change_note,
-        scale,
+        scale_note(results),
         *_departures(configs, results.preset),
     ]
     return " ".join(filter(None, sentences))
