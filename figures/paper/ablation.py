@@ -123,7 +123,8 @@ def plot_gains(results: Results, *, notes: str = "") -> Figure:
         gains.set(title="Gain", xlabel="points")
     for axes in (accuracies, gains):
         name_lines(axes, lines)
-    looks = {"interval excludes zero": FILLED, "interval includes zero": OPEN}
+    or_single = ", or a single run" * any(len(row.runs) == 1 for row in results.rows)
+    looks = {"interval excludes zero": FILLED, f"interval includes zero{or_single}": OPEN}
     looks |= {"against retrained D-PSGD": REPEATED} if has_second_set else {}
     style.key(figure, [Line2D([], [], label=label, **look, **MARKER) for label, look in looks.items()])
     subject = (

@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from textwrap import fill
 from typing import Any
@@ -12,10 +13,11 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+from matplotlib.text import Text
 
-from aldsgd.plots import source_data
+from aldsgd.plots import sheets, source_data
 from aldsgd.records.listings import MissingRuns
-from aldsgd.support.statistics import mean_interval
+from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.tables.words import listed, span
 from baselines.discovery import variant_of
 from experiments.report.missing import training_hint_for, warn_of_missing_runs
@@ -27,7 +29,7 @@ from experiments.report.paper.workers import one_worker
 from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import load_study, paper_studies
 from experiments.study.results import Measure, Results, Row, describe_missing
 from figures import style
 from figures.style import ends, within_percent
@@ -40,6 +42,13 @@ SHORT_TITLES = {
     EQUAL_TERMS_ONE_GRAPH: "Equal,\nno rotation",
 }
 METHOD = "AL-DSGD adds to its base algorithm a pull toward two neighbours, the leaders."
+_LAG = (
+    "Before each drop of the learning rate, single workers of every method that connects them fall behind the model "
+    "with their averaged parameters, in part because a worker is evaluated with its own lagging BatchNorm statistics "
+    "while that model gets new ones."
+)
+#: A line that marks a value. The legend gives that value, so that no curve can cross it.
+REFERENCE: dict[str, Any] = {"color": "0.2", "linewidth": 0.7, "zorder": 1}
 #: The control has a colour of its own, because it is drawn beside two other rows of D-PSGD, which are blue.
 CONTROL_COLOR = "#DDAA33"
 #: Rows that differ from another row only in their graphs.
@@ -100,6 +109,8 @@ class PaperFigure:
             hint = training_hint_for(study, recorded)
             raise MissingRuns(" ".join(f"no run of {study.output} is recorded in {results}. {hint}".split()))
         warn_of_missing_runs(study, recorded)
+        if recorded.preset != "paper" and study in paper_studies():  # a bare name would suggest the paper's network
+            preset = recorded.preset
         return self.save(recorded, Path(out) / ".".join(filter(None, (study.output, preset))), width)
 
     def main(self) -> int:
@@ -175,15 +186,11 @@ def plot_curves(
     *,
     scale: float = 100,
     against: Curve | None = None,
-    after: float = 0,
     **columns: Any,
 ) -> None:
-    """Draw one line with its interval per row, against epochs or another curve, for the epochs ``after`` this one.
-
-    ``columns`` go to the source data.
-    """
+    """Draw one line with its interval per row, against epochs or another curve. ``columns`` go to the source data."""
     for index, row in enumerate(rows):
-        epochs = [epoch for epoch in common_epochs(list(row.runs.values()), curve) if epoch > after]
+        epochs = common_epochs(list(row.runs.values()), curve)
         x = epochs if against is None else mean_curve(row, against, epochs, scale=1)[0]
         mean, error = mean_curve(row, curve, epochs, scale)
         spacing = max(1, len(epochs) // MARKERS_PER_CURVE)
@@ -203,22 +210,53 @@ def plot_final_workers(axes: Axes, position: int, row: Row, workers: Sequence[in
         record_accuracy(axes, row, one_worker(worker), worker=worker)
 
 
+def make_columns(quantities: int, comparisons: int) -> tuple[Figure, np.ndarray]:
+    """Return a figure, and the panels of each comparison: a column for each, or one row if there is only one."""
+    if comparisons == 1:
+        return style.grid(1, quantities, 3.1, 1.35, sharex="all")
+    figure, panels = style.grid(quantities, comparisons, 5.8, 1.35, across=comparisons, sharex="all", sharey="row")
+    sheets.lower_to_style(figure, least=0.55)
+    return figure, panels.T
+
+
 def column_title(results: Results, row: Row) -> str:
     """Return the name of a row's group, which must be short where three panels share one column of a page."""
     name = wording.group_name(results, row)
     return style.verbatim(SHORT_TITLES.get(name.lower(), name) if style.narrow() else name)
 
 
-def name_methods(axes: Axes, rows: Sequence[Row]) -> None:
-    """Label the positions 0, 1, ... of the horizontal axis with the rows' methods."""
-    upright = len(rows) > 4
-    names = [
-        fill(wording.name_of(row), 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows
-    ]
-    axes.set_xticks(range(len(rows)), map(style.verbatim, names), fontsize=style.small(), rotation=90 * upright)
-    axes.set_xlim(-0.5, len(rows) - 0.5)
+def name_methods(axes: Axes, names: Sequence[str], *, letters: int) -> None:
+    """Label the positions 0, 1, ... of the horizontal axis, each of which has room for lines of so many letters."""
+    upright = len(names) > 4 or any(len(word) > letters for name in names for word in name.split())
+    wrap = partial(fill, width=20 if upright else letters, break_long_words=False, break_on_hyphens=False)
+    labels = [style.verbatim("\n".join(map(wrap, name.split("\n")))) for name in names]
+    axes.set_xticks(range(len(names)), labels, fontsize=style.small(), rotation=90 * upright)
+    axes.set_xlim(-0.5, len(names) - 0.5)
     axes.tick_params(axis="x", length=0)
     axes.xaxis.grid(False)
+
+
+def gain_lines(gain: Interval | None) -> list[str]:
+    """Return a gain in percentage points and the half-width of its interval. What does not exist is blank."""
+    if gain is None:
+        return ["", ""]
+    return [f"{100 * gain.mean:+z.1f}", f"± {100 * gain.half_width:.1f}" if gain.n > 1 else ""]
+
+
+def write_above(axes: Axes, texts: Sequence[str], *, upright: bool = False) -> list[Text]:
+    """Write texts above the positions 0, 1, ... of a panel. As tick labels they are outside it, and get their room."""
+    top = axes.secondary_xaxis("top")
+    top.set_xticks(range(len(texts)), texts, fontsize=style.small(7), rotation=90 * upright)
+    top.tick_params(length=0)
+    top.spines["top"].set_visible(False)
+    return top.get_xticklabels()
+
+
+def make_room_for_labels(figure: Figure, panels: Sequence[Axes]) -> None:
+    """Heighten a figure by the labels below and above a row of its panels, which would otherwise flatten them."""
+    for side in (panels, [top for axes in panels for top in axes.child_axes]):
+        heights = [text.get_window_extent().height for axes in side for text in axes.get_xticklabels()]
+        figure.set_figheight(figure.get_figheight() + max(heights, default=0) / figure.dpi)
 
 
 def has_known_edges(config: RunConfig) -> bool:
@@ -239,8 +277,13 @@ def disconnection_note(rows: Iterable[Row]) -> str:
     return ""
 
 
-def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
-    """Add one legend entry per method that has runs."""
+def lag_note(config: RunConfig) -> str:
+    """Return the sentence on why the workers' curves dip, for the two networks with which that was seen."""
+    return _LAG if config.lr_drops and config.model in ("resnet_small", "resnet50_narrow") else ""
+
+
+def add_legend(figure: Figure, rows: Iterable[Row], *references: Line2D) -> None:
+    """Add one legend entry per method that has runs, and then those of the reference lines."""
     handles = {}
     for row in rows:
         if row.runs:
@@ -249,7 +292,8 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
     # Each base algorithm above AL-DSGD on it: the legend fills its columns first.
     order = [name for base in wording.BASE_NAMES.values() for name in (base, f"AL-DSGD on {base}")]
     labels = sorted(handles, key=lambda label: order.index(label) if label in order else len(order))
-    style.key(figure, [handles[label] for label in labels], columns=4 if len(labels) < 5 else 3, handlelength=3)
+    entries = [*(handles[label] for label in labels), *references]
+    style.key(figure, entries, columns=4, handlelength=3)
 
 
 def add_caption(
@@ -271,7 +315,8 @@ def add_caption(
             level, f'graphs of {num_edges(config)} edges that the authors call "{wording.level_of(config)}"'
         )
     begun = {row.trial.group for row in drawn.rows}
-    absent = dict.fromkeys(wording.name_of(row) for row in results.rows if row.trial.group in begun and not row.runs)
+    planned = dict.fromkeys(wording.name_of(row) for row in results.rows if row.trial.group in begun)
+    absent = [name for name in planned if name not in map(wording.name_of, results.recorded_rows)]
     parts = (subject, *notes, setting, seeds, f"Runs of {listed(absent)} are missing." if absent else "")
     style.caption(figure, " ".join(filter(None, parts)))
 

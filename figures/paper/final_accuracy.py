@@ -20,11 +20,14 @@ from figures.paper.common import (
     add_caption,
     explain_comparisons,
     finish_panels,
+    gain_lines,
     look_of,
+    make_room_for_labels,
     name_methods,
     plot_final_workers,
     record_gain,
     recorded_groups,
+    write_above,
 )
 from figures.paper.groups import can_show_groups, plot_workers_by_group
 
@@ -35,7 +38,7 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
         plot_final_workers(axes, position, row, range(row.config.workers), bars=True, **look)
         if position and not style.narrow():  # in one column, a gain is wider than its method's place
             axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
-    name_methods(axes, rows)
+    name_methods(axes, [*map(wording.name_of, rows)], letters=8)
     if style.narrow():  # the legend has the names
         axes.set(xticks=[], xlabel="method")
 
@@ -47,23 +50,13 @@ def add_colour_legend(figure: Figure, rows: Sequence[Row]) -> None:
 
 
 def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
-    """Write the worst worker's gain at the top of the panel, in bold if its interval excludes zero."""
-    is_crowded = style.narrow() and len(rows) > 4
-    for position, row in enumerate(rows):
-        baseline, gain = results.baseline_of(row), results.gain(row, "worst")
-        if baseline is not None and gain is not None:
-            axes.text(
-                position,
-                0.99,
-                f"{100 * gain.mean:+z.1f}"
-                + (f"\n± {100 * gain.half_width:.1f}" if gain.n > 1 and not is_crowded else ""),
-                rotation=90 * is_crowded,
-                transform=axes.get_xaxis_transform(),
-                ha="center",
-                va="top",
-                fontsize=style.small(7),
-                fontweight="bold" if abs(gain.mean) > gain.half_width else "normal",
-            )
+    """Write the worst worker's gain above the panel, in bold if its interval excludes zero."""
+    gains, upright = [results.gain(row, "worst") for row in rows], style.narrow() or len(rows) > 4
+    separator, count = " " if upright else "\n", 1 if style.narrow() else 2  # one column has no room for intervals
+    texts = write_above(axes, [separator.join(gain_lines(gain)[:count]).strip() for gain in gains], upright=upright)
+    for row, gain, text in zip(rows, gains, texts, strict=True):
+        if gain is not None and (baseline := results.baseline_of(row)):
+            text.set_fontweight("bold" if abs(gain.mean) > gain.half_width else "normal")
             record_gain(axes, row, baseline, "worst", worker="worst")
 
 
@@ -80,7 +73,7 @@ def explain_gains(results: Results) -> str:
 
 def make_panels(counts: Sequence[int]) -> tuple[Figure, list[list[Axes]]]:
     """Return rows with these numbers of panels. Each row fills the width and has one vertical scale."""
-    figure = style.empty((1.9 if style.narrow() else 2.5) * len(counts))
+    figure = style.empty((1.6 if style.narrow() else 2.0) * len(counts))
     lines = figure.add_gridspec(len(counts), 1)
     grids = [lines[line].subgridspec(1, count) for line, count in enumerate(counts)]
     places = [[grid[k] for k in range(grid.ncols)] for grid in grids]
@@ -106,8 +99,7 @@ def plot_workers(results: Results) -> Figure:
             title = wording.capitalized(comparison := rows[0].trial.comparison)
             title = SHORT_TITLES.get(comparison, title) if style.narrow() else title
             axes.set(title=style.verbatim(title), ylabel=f"{name}\n{ACCURACY}")
-        low, high = panel_row[0].get_ylim()
-        panel_row[0].set_ylim(low, high + (0.35 if style.narrow() else 0.25) * (high - low))  # room for the gains
+        make_room_for_labels(figure, panel_row)
     if style.narrow():
         add_colour_legend(figure, [row for rows in recorded_groups(results) for row in rows])
     subject = (

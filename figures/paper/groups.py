@@ -1,6 +1,5 @@
 """The connected groups of each method in one comparison, above every worker's final accuracy."""
 
-from collections.abc import Sequence
 from itertools import groupby
 from textwrap import fill
 
@@ -23,6 +22,7 @@ from figures.paper.common import (
     record_accuracy,
     record_gain,
     recorded_groups,
+    write_above,
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_schedule, outside_largest_group
 from figures.style import ends, within_percent
@@ -31,7 +31,7 @@ _MOST_METHODS = 4
 _SUBJECT = (
     "Top: the edges that each method uses, on all of its graphs together. A worker learns only from the data of its "
     "connected group. Bottom: each worker's test accuracy after the last epoch, sorted by the size of that group. "
-    "Gains are over the base algorithm to the left, in percentage points."
+    "The bold numbers are gains over the base algorithm, in percentage points."
 )
 
 
@@ -47,88 +47,61 @@ def can_show_groups(results: Results) -> bool:
     )
 
 
-def _name_groups(size: int, workers: int) -> str:
-    name = "alone" if size == 1 else "all connected" if size == workers else f"group of {size}"
-    return name.replace(" ", "\n", 1) if style.narrow() else name
-
-
-def _plot_workers(axes: Axes, position: int, row: Row) -> None:
-    """Draw a row's workers from the smallest groups to the largest, and name each size beside its workers."""
+def _plot_workers(axes: Axes, position: int, row: Row) -> dict[float, str]:
+    """Draw a row's workers from the smallest groups to the largest, and return the centre of each size -> that size."""
     groups = sorted(schedule_of(row.config).groups.members, key=len)
     marked, order = outside_largest_group(groups), [worker for group in groups for worker in group]
-    places = dict(zip(order, position + np.linspace(-0.39, 0.39, len(order)), strict=True))
+    places, sizes = dict(zip(order, position + np.linspace(-0.39, 0.39, len(order)), strict=True)), {}
     for size, alike in groupby(groups, key=len):
         workers = [worker for group in alike for worker in group]
         means, errors = ends([row.interval(one_worker(worker)) for worker in workers])
         look = (MARKED if workers[0] in marked else OTHERS) | {"markersize": 4.5 if style.narrow() else 10}
         x = [places[worker] for worker in workers]
         axes.errorbar(x, means, errors, marker="o", linestyle="none", elinewidth=0.6, **look)
+        sizes[float(np.mean(x))] = str(size)
         for worker, mean in zip(workers, means, strict=True):
             record_accuracy(axes, row, one_worker(worker), worker=worker, group_size=size)
             if not style.narrow():
                 ink = "white" if worker in marked else "0.1"
                 where = {"ha": "center", "va": "center_baseline"}
                 axes.text(places[worker], mean, str(worker), color=ink, size=style.small(), **where)
-        is_above = size == len(groups[-1]) and bool(marked)  # below, it would touch the next smaller groups
-        edge = np.max(means + errors) if is_above else np.min(means - errors)
-        axes.annotate(
-            _name_groups(size, len(order)),
-            (np.mean(x), edge),
-            (0, (4 if style.narrow() else 8) * (1 if is_above else -1)),
-            textcoords="offset points",
-            ha="center",
-            va="bottom" if is_above else "top",
-            size=style.small(7),
-        )
+    if position:
+        axes.axvline(position - 0.5, color="0.8", linewidth=0.5, zorder=0)
+    return sizes
 
 
-def _write_gains(axes: Axes, position: int, results: Results, row: Row) -> None:
-    if (baseline := results.baseline_of(row)) is None:
-        return
+def _describe_gains(axes: Axes, results: Results, row: Row) -> str:
     lines = []
     for name in ("mean", "worst"):
-        if gain := results.gain(row, name):
+        if (baseline := results.baseline_of(row)) and (gain := results.gain(row, name)):
             lines.append(f"{name}{'' if style.narrow() else ' worker'} {100 * gain.mean:+z.1f}")
             record_gain(axes, row, baseline, name, worker=name)
-    where = {"transform": axes.get_xaxis_transform(), "ha": "center", "va": "top"}
-    axes.text(position, 0.99, "\n".join(lines), **where, size=style.small(7), weight="bold")
+    return "\n".join(lines)
 
 
-def _name_columns(axes: Axes, rows: Sequence[Row]) -> None:
-    names = []
-    for row in rows:
-        name = fill(wording.name_of(row), 10 if style.narrow() else 30, break_on_hyphens=False)
-        graphs = "on" if style.narrow() else f"graph{'s' * (row.config.graphs > 1)}"
-        names.append(f"{style.verbatim(name)}\n{graphs} {wording.graphs_of(row.config)}")
-    axes.set_xticks(range(len(rows)), names)
-    axes.set_xlim(-0.5, len(rows) - 0.5)
-    axes.tick_params(axis="x", length=0)
-    axes.xaxis.grid(False)
-    for position in range(1, len(rows)):
-        axes.axvline(position - 0.5, color="0.8", linewidth=0.5, zorder=0)
+def _name_column(row: Row) -> str:
+    name = fill(wording.name_of(row), 10 if style.narrow() else 26, break_on_hyphens=False)
+    graphs = "on" if style.narrow() else f"graph{'s' * (row.config.graphs > 1)}"
+    return f"{style.verbatim(name)}\n{graphs} {wording.graphs_of(row.config)}"
 
 
 def plot_workers_by_group(results: Results) -> Figure:
     """Draw one column per method. ``can_show_groups`` says whether the results fit."""
     (rows,) = recorded_groups(results)
     figure = style.empty(3.9 if style.narrow() else 4.4)
-    grid = figure.add_gridspec(2, 1, height_ratios=[1, 3 if style.narrow() else 2.1])
-    accuracies, edges = (
-        figure.add_subplot(grid[1]),
-        figure.add_subplot(grid[0]),
-    )  # the first is the source data's panel a
-    edges.set_axis_off()
-    edges.set_title("Edges in use")
+    grid = figure.add_gridspec(2, len(rows), height_ratios=[1, 3 if style.narrow() else 2])
+    accuracies = figure.add_subplot(grid[1, :])  # the first is the source data's panel a
+    sizes: dict[float, str] = {}
     for position, row in enumerate(rows):
-        draw_schedule(
-            edges.inset_axes(((position + 0.03) / len(rows), 0, 0.94 / len(rows), 1)), schedule_of(row.config)
-        )
-        _plot_workers(accuracies, position, row)
-        _write_gains(accuracies, position, results, row)
-    _name_columns(accuracies, rows)
-    low, high = accuracies.get_ylim()
-    accuracies.set(title="Final accuracy of each worker", ylabel=ACCURACY)
-    accuracies.set_ylim(low - 0.12 * (high - low), high + 0.22 * (high - low))  # room for the labels and the gains
+        draw_schedule(edges := figure.add_subplot(grid[0, position]), schedule_of(row.config))
+        edges.set_title(_name_column(row), loc="center")
+        sizes |= _plot_workers(accuracies, position, row)
+    for text in write_above(accuracies, [_describe_gains(accuracies, results, row) for row in rows]):
+        text.set_fontweight("bold")
+    accuracies.set_xticks(list(sizes), sizes.values())
+    accuracies.set(xlim=(-0.5, len(rows) - 0.5), xlabel="size of the worker's connected group", ylabel=ACCURACY)
+    accuracies.xaxis.grid(False)
+    accuracies.margins(y=0.08)
     dots = {"cut off from the largest group": MARKED, "in the largest group": OTHERS}
     handles = [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
     handles += [Line2D([], [], label="edge in use", **USED_EDGE), Line2D([], [], label="unused edge", **UNUSED_EDGE)]

@@ -4,9 +4,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import replace
 from statistics import fmean
-from textwrap import fill
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
@@ -19,10 +17,8 @@ from aldsgd.records.runs import Run
 from aldsgd.tables.words import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, curve_note, late_epochs, worst_accuracy
-from experiments.report.paper.dips import describe_dip
 from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_rows
 from experiments.report.paper.main_seeds import pooled
-from experiments.report.paper.workers import one_worker
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
@@ -31,25 +27,30 @@ from figures import style
 from figures.paper.common import (
     ACCURACY,
     METHOD,
+    REFERENCE,
     PaperFigure,
     add_caption,
     explain_comparisons,
     finish_panels,
+    gain_lines,
     has_known_edges,
     is_split,
+    lag_note,
     line_style,
+    make_room_for_labels,
     mean_curve,
     name_methods,
     plot_final_workers,
     record_curve,
     record_gain,
+    write_above,
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
 
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
-#: The share of a panel's height that the text of a gain needs on either side of its centre.
-_CLEARANCE = 0.1
+#: What a gain is measured against -> the style of its line, and the place of its arrows beside a method's centre.
+_REFERENCES = {"baseline": ("--", 0.0), "AL-DSGD": (":", 0.21)}
 #: Label of a row -> the sentence of the caption that defines it.
 DEFINITIONS = {
     CONTROL: "The control is AL-DSGD without its leaders, which is the authors' D-PSGD on both graphs.",
@@ -93,52 +94,44 @@ def _has_bars(row: Row) -> bool:
     return len(row.runs) > 2
 
 
-def _worker_limits(row: Row) -> list[float]:
-    """Return the ends of the bar of each worker's final accuracy, in percent."""
-    means, errors = style.ends([row.interval(one_worker(worker)) for worker in range(row.config.workers)])
-    errors = _has_bars(row) * errors
-    return [*np.nan_to_num(means - errors), *np.nan_to_num(means + errors)]
+def plot_gain(axes: Axes, x: float, row: Row, reference: Row) -> None:
+    """Draw an arrow from the reference's worst worker to the row's, for the seeds that both have."""
+    if seeds := sorted(row.runs.keys() & reference.runs.keys()):
+        start, end = (100 * fmean(each.values("worst")[seed] for seed in seeds) for each in (reference, row))
+        arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 0}
+        axes.annotate("", (x, end), (x, start), arrowprops=arrow)
+        record_gain(axes, row, reference, "worst", worker="worst")
 
 
-def _write_gain(axes: Axes, text: str, rows: Sequence[Row], position: int, start: float, points: float) -> None:
-    """Write a gain beside its arrow or, if the workers' markers leave no room there, above them."""
-    own, everyone = _worker_limits(rows[position]), [limit for row in rows for limit in _worker_limits(row)]
-    middle, span = start + points / 2, max(everyone) - min(everyone)
-    if min(own) - middle > _CLEARANCE * span:
-        axes.annotate(text, (position + 0.04, middle), va="center", fontweight="bold")
-        return
-    above = {"xytext": (0, 4), "textcoords": "offset points", "ha": "center", "va": "bottom"}
-    axes.annotate(text, (position, min(max(own), 100)), fontweight="bold", **above)
-    axes.update_datalim([(position, max(own) + 2 * _CLEARANCE * span)])
-    axes.autoscale_view()
+def plot_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> list[Line2D]:
+    """Draw and write the worst worker's gains over the baseline, and a variant's over AL-DSGD. Return their lines."""
+    upright, levels = len(rows) > 4, []
+    columns: list[list[str]] = [[] for _ in rows]
+    for name, find in zip(_REFERENCES, (results.baseline_of, results.original_of), strict=True):
+        linestyle, shift = _REFERENCES[name]
+        reference = next(filter(None, map(find, rows)), None)
+        if reference is None or (level := reference.interval("worst")) is None:
+            continue
+        label = f"{name}, {100 * level.mean:.1f} %"
+        levels.append(axes.axhline(100 * level.mean, linestyle=linestyle, label=label, **REFERENCE))
+        for position, row in enumerate(rows):
+            lines = gain_lines(row.minus(find(row), "worst")) if position else ["gain over", name]
+            columns[position].append((" " if upright else "\n").join(lines))
+            if find(row):
+                plot_gain(axes, position + shift, row, reference)
+    for text in write_above(axes, ["\n".join(column) for column in columns], upright=upright)[1:]:
+        text.set_fontweight("bold")
+    return levels
 
 
-def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequence[int]) -> None:
-    """Draw every worker's final accuracy, and an arrow for each gain of the worst worker."""
+def plot_final(axes: Axes, rows: Sequence[Row], marked: Sequence[int]) -> None:
+    """Draw every worker's final accuracy."""
     for position, row in enumerate(rows):
         others = [worker for worker in range(row.config.workers) if worker not in marked]
         for workers, look in ((marked, MARKED), (others, OTHERS)):
             plot_final_workers(axes, position, row, workers, bars=_has_bars(row), markersize=4.5, **look)
-        baseline, gain = results.baseline_of(row), results.gain(row, "worst")
-        if baseline is None or gain is None or (level := baseline.interval("worst")) is None:
-            continue
-        paired = [value for seed, value in baseline.values("worst").items() if seed in row.runs]
-        start, points = 100 * fmean(paired), 100 * gain.mean
-        axes.axhline(100 * level.mean, color="0.5", linewidth=0.6, linestyle="--", zorder=1)
-        arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 3}
-        axes.annotate("", (position, start + points), (position, start), arrowprops=arrow)
-        text = f"{points:+z.1f}" + (f"\n±{100 * gain.half_width:.1f}" if gain.n > 1 else "")
-        _write_gain(axes, text, rows, position, start, points)
-        record_gain(axes, row, baseline, "worst", worker="worst")
-    name_methods(axes, rows)
-    if len(rows) <= 4:
-        graphs = [f"on {wording.graphs_of(row.config)}" for row in rows]
-        names = [
-            style.verbatim(fill(wording.name_of(row), 12 - 2 * style.narrow(), break_on_hyphens=False)) for row in rows
-        ]
-        axes.set_xticklabels(
-            [f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=style.small(7)
-        )
+    names = [f"{wording.name_of(row)}\non {wording.graphs_of(row.config)}" for row in rows]
+    name_methods(axes, names, letters=10)
     axes.set(title="Final accuracy", ylabel=ACCURACY)
 
 
@@ -158,14 +151,14 @@ def plot_worst_worker(axes: Axes, row: Row) -> None:
 def make_panels(*, with_graphs: bool) -> tuple[Figure, list[Axes]]:
     """Return the panels of the two graphs, if wanted, of the final accuracies and of the curves."""
     if not with_graphs:
-        figure, _ = style.grid(1, 2, 3.2, 1.9, sharey="all")
+        figure, _ = style.grid(1, 2, 2.7, 1.6, sharey="all")
         return figure, figure.axes
     if style.narrow():
-        figure = style.empty(3.9)
+        figure = style.empty(3.4)
         grid = figure.add_gridspec(3, 2, height_ratios=[1.1, 1.3, 1])
         places = [grid[0, 0], grid[0, 1], grid[1, :], grid[2, :]]
     else:
-        figure = style.empty(3.7)
+        figure = style.empty(3.1)
         grid = figure.add_gridspec(2, 3, width_ratios=[1, 3.1, 1.8])
         places = [grid[0, 0], grid[1, 0], grid[:, 1], grid[:, 2]]
     panels = [figure.add_subplot(place) for place in places]
@@ -196,27 +189,28 @@ def plot(results: Results) -> Figure:
     figure, (*graph_panels, final, curves) = make_panels(with_graphs=with_graphs)
     for index, axes in enumerate(graph_panels):
         plot_graph(axes, config.graph, index)
-    plot_final(final, results, rows, marked)
+    plot_final(final, rows, marked)
+    levels = plot_gains(final, results, rows)
+    make_room_for_labels(figure, [final])
     for row in rows:
         plot_worst_worker(curves, row)
 
     dots = {name_workers(marked): MARKED, "other workers": OTHERS} if marked else {}
-    handles = [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
-    handles += [Line2D([], [], label=style.verbatim(wording.name_of(row)), **line_style(row)) for row in rows]
-    style.key(figure, handles, columns=3, handlelength=2.6)
+    handles = [Line2D([], [], label=style.verbatim(wording.name_of(row)), **line_style(row)) for row in rows]
+    handles += [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
+    style.key(figure, [*handles, *levels], handlelength=2.4)
 
     left, right = "cd" if with_graphs else "ab"
     accuracies = (
-        f"({left}) Each worker's final test accuracy. Arrows give the gain of a run's worst worker over that of the "
-        f"baseline, in percentage points. ({right}) The worst worker's accuracy from epoch "
-        f"{late_epochs(rows[0])[0]} on."
-    )
-    dips = [describe_dip(results, row) for row in rows]
+        f"({left}) Each worker's final test accuracy. Arrows and the numbers above give the gain of a run's worst "
+        f"worker in percentage points, and a horizontal line the accuracy from which it is measured. ({right}) The "
+        f"worst worker's accuracy from epoch {late_epochs(rows[0])[0]} on. {lag_note(config)}"
+    ).strip()
     if with_graphs:
         definitions = [DEFINITIONS[row.label] for row in rows if row.label in DEFINITIONS]
-        sentences = [describe_graphs(rows, marked), accuracies, *dips, METHOD, *definitions, wording.CONJECTURE]
+        sentences = [describe_graphs(rows, marked), accuracies, METHOD, *definitions, wording.CONJECTURE]
     else:
-        sentences = [accuracies, *dips, explain_comparisons(replace(results, rows=rows))]
+        sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]
     if len({len(row.runs) for row in rows}) > 1:
         counts = listed(f"{len(row.runs)} for {wording.name_of(row)}" for row in rows)
         sentences.append(f"The numbers of seeds are {counts}. A gain uses the seeds that both runs have.")

@@ -1,6 +1,7 @@
-"""Final accuracy against the number of edges of the communication graph."""
+"""Final accuracy and its gain against the number of edges of the communication graph."""
 
 import sys
+from collections.abc import Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -14,9 +15,10 @@ from experiments.report.paper import wording
 from experiments.report.paper.main_seeds import pooled
 from experiments.report.paper.sparsity import num_edges, series
 from experiments.study.results import Results, Row
-from figures import style
 from figures.paper.common import (
     ACCURACY,
+    GAIN,
+    REFERENCE,
     PaperFigure,
     add_caption,
     add_legend,
@@ -24,33 +26,32 @@ from figures.paper.common import (
     finish_panels,
     is_split,
     line_style,
+    make_columns,
     record_accuracy,
+    record_gain,
 )
-from figures.paper.gain_range import has_predictions, plot_gain_range
 from figures.style import ends
 
-
-def missing_note(methods: dict[str, list[Row]]) -> str:
-    """Return the text that names the points which a panel lacks."""
-    lines = []
-    for rows in methods.values():
-        if edges := [str(num_edges(row.config)) for row in rows if not row.runs]:
-            where = "" if len(edges) == len(rows) else f" at {', '.join(edges)} edges"
-            lines.append(style.verbatim(f"{wording.name_of(rows[0])}{where}"))
-    return f"(not recorded: {'; '.join(lines)})" if lines else ""
+_SUBJECT = (
+    "The worst worker's final test accuracy, the mean over the workers, and the gain in that mean over the base "
+    "algorithm, from dense graphs on the left of each panel to sparse ones on the right. AL-DSGD rotates between three "
+    "graphs, unless its name says otherwise."
+)
 
 
-def plot_methods(axes: Axes, methods: dict[str, list[Row]], worker: str) -> None:
-    for index, rows in enumerate(methods.values()):
-        edges = np.array([num_edges(row.config) for row in rows])
-        mean, error = ends([row.interval(worker) for row in rows])
-        offset = 0.4 * ((index + 0.5) / len(methods) - 0.5)  # keeps the bars of the methods apart
-        axes.errorbar(edges - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
-        axes.set_xticks(edges)
-        for row in rows:
-            record_accuracy(axes, row, worker, worker=worker, edges=num_edges(row.config))
-    axes.xaxis.set_inverted(True)  # from dense to sparse, as in the table
-    axes.set_xlabel(f"edges per graph {missing_note(methods)}".strip())  # below the panel, where no curve can cross it
+def plot_method(panels: Sequence[Axes], results: Results, rows: Sequence[Row], offset: float) -> None:
+    """Draw the levels at which a method has runs. ``offset`` keeps its bars apart from those of the others."""
+    worst, mean, gain = panels
+    edges = np.array([num_edges(row.config) for row in rows])
+    look = line_style(rows[0], elinewidth=0.8, zorder=3 if rows[0].trial.baseline else 2)  # AL-DSGD is never hidden
+    for axes, worker in ((worst, "worst"), (mean, "mean")):
+        axes.errorbar(edges - offset, *ends([row.interval(worker) for row in rows]), **look)
+        for row, count in zip(rows, edges, strict=True):
+            record_accuracy(axes, row, worker, worker=worker, edges=count)
+    gain.errorbar(edges - offset, *ends([results.gain(row, "mean") for row in rows]), **look)
+    for row, count in zip(rows, edges, strict=True):
+        if baseline := results.baseline_of(row):
+            record_gain(gain, row, baseline, "mean", worker="mean", edges=count)
 
 
 def split_note(results: Results) -> str:
@@ -60,27 +61,23 @@ def split_note(results: Results) -> str:
     return f"With {listed(edges)} edges, it does so on AL-DSGD's rotating graphs too." if edges else ""
 
 
-def _plot_accuracies(results: Results) -> Figure:
-    shown = series(results.without_missing_rows())
-    comparisons = {name: methods for name, methods in series(results).items() if name in shown}
-    figure, panels = style.grid(2, len(comparisons), 4.2, 1.8, across=len(comparisons), sharex="all", sharey="all")
-    for column, (comparison, methods) in zip(panels.T, comparisons.items(), strict=True):
-        for axes, name in zip(column, ("worst", "mean"), strict=True):
-            plot_methods(axes, methods, name)
-            axes.set(ylabel=f"{name} worker's {ACCURACY}")
-        column[0].set_title(wording.capitalized(comparison))
-    add_legend(figure, results.rows)
-    subject = (
-        "Final test accuracy of the worst worker (top) and of the mean worker (bottom), from dense graphs on the left "
-        "of each panel to sparse ones on the right. On equal terms, all methods rotate between graphs."
-    )
-    add_caption(figure, results, subject, explain_comparisons(results), split_note(results))
-    return finish_panels(figure)
-
-
 def plot(results: Results) -> Figure:
     results = pooled(results)
-    return plot_gain_range(results) if has_predictions(results) else _plot_accuracies(results)
+    comparisons = series(results.without_missing_rows())
+    levels = sorted({num_edges(row.config) for row in results.rows})
+    figure, columns = make_columns(3, len(comparisons))
+    labels = f"worst worker's {ACCURACY}", f"mean worker's {ACCURACY}", f"mean worker's {GAIN}"
+    for panels, (comparison, methods) in zip(columns, comparisons.items(), strict=True):
+        for index, rows in enumerate(methods.values()):
+            plot_method(panels, results, rows, offset=0.6 * ((index + 0.5) / len(methods) - 0.5))
+        for axes, label in zip(panels, labels, strict=True):
+            axes.set(xlabel="edges per graph", ylabel=label, xticks=levels)
+            axes.xaxis.set_inverted(True)  # from dense to sparse, as in the table
+        panels[0].set_title(wording.capitalized(comparison) * (len(comparisons) > 1))
+        panels[-1].axhline(0, **REFERENCE)
+    add_legend(figure, results.rows)
+    add_caption(figure, results, _SUBJECT, explain_comparisons(results), split_note(results))
+    return finish_panels(figure)
 
 
 FIGURE = PaperFigure("sparsity", plot)

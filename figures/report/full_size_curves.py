@@ -11,7 +11,7 @@ from experiments.report.paper.convergence import mean_accuracy
 from experiments.report.paper.full_size_curves import Levels, describe_levels, require_levels
 from figures import style
 from figures.common import figure
-from figures.paper.common import ACCURACY, finish_panels, line_style, record_curve
+from figures.paper.common import ACCURACY, REFERENCE, finish_panels, lag_note, line_style, record_curve
 
 SUBJECT = (
     "The mean test accuracy of 8 workers, averaged over the seeds, against epochs (top) and against the bytes that "
@@ -38,11 +38,11 @@ def draw(levels: Levels) -> Figure:
                 handles[row.label] = line
                 epochs = curve["epoch"].tolist()
                 record_curve(axes, row, mean_accuracy, epochs, scale=100, quantity=ACCURACY, worker="mean", level=level)
-            target_line = axes.axhline(target, color="0.1", linewidth=0.6, zorder=1.9, label="target")
+            target_line = axes.axhline(target, label="target", **REFERENCE)
             source_data.record(axes, [{"quantity": "target accuracy (%)", "value": target}])
-            axes.set(title=f"{level} graphs", ylabel=f"mean {ACCURACY}")
+            axes.set(title=f"{level} graphs, target {target:.1f} %", ylabel=f"mean {ACCURACY}")
         style.epoch_axis(by_epoch)
         by_bytes.set(xlabel="sent (GB)", xscale="log")
     style.key(drawing, [*handles.values(), target_line], columns=4, handlelength=3)
-    style.caption(drawing, f"{SUBJECT} {describe_levels(levels)}")
+    style.caption(drawing, f"{SUBJECT} {lag_note(rows[0].config)} {describe_levels(levels)}")
     return finish_panels(drawing)

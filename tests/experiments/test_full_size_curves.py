@@ -151,19 +151,6 @@ def test_the_late_gain_and_the_leads_are_averages_over_evaluations():
         assert re.findall(r"[+-][\d.]+", numbers.text(name)) == [f"{each.loc[:last].mean():+z.2f}" for each in leads]
 
 
-def test_the_dip_of_the_main_figure_is_described_by_seed():
-    curves = committed_curves()
-    gains = (curves["al_dsgd"] - curves["baseline"]).loc[105:, "worst_accuracy"]
-    epochs = gains.index[gains < 0].tolist()
-    expected = [
-        f"{100 * curve[column][epoch]:.1f}"
-        for epoch in epochs
-        for column in ("worst_accuracy", "averaged_accuracy")
-        for curve in by_seed(KEYS["al_dsgd"])
-    ]
-    assert re.findall(r"\d[\d.]*", Numbers(RESULTS).text("dip in the main figure")) == [*map(str, epochs), *expected]
-
-
 def test_the_reports_statements_on_speed_and_bytes_hold():
     curves = committed_curves()
     for ours, base in (("al_dsgd", "baseline"), ("sparse_al_dsgd", "sparse_baseline"), ("on_matcha", "matcha")):

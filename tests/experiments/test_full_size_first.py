@@ -93,6 +93,6 @@ def test_the_papers_tables_have_both_presets(both, capsys):
 def test_the_figures_have_both_presets(both, tmp_path):
     all_figures.draw(both, tmp_path, only=["convergence"])
     last_epochs = {path.name: pd.read_csv(path)["epoch"].max() for path in tmp_path.glob("*.source.csv")}
-    assert last_epochs == {"paper_convergence.paper.source.csv": 200, "paper_convergence.source.csv": 20}
+    assert last_epochs == {"paper_convergence.paper.source.csv": 200, "paper_convergence.mid.source.csv": 20}
     tables = paper_tables.table_names("all", both, paper=True)
     assert len(all_figures.wanted_figures(both, None, paper=True)) == len(tables)

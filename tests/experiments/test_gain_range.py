@@ -13,7 +13,7 @@ from aldsgd.records.listings import MissingRuns
 from experiments import sparsity
 from experiments.report.claim_verdicts import CLAIMS
 from experiments.report.named import Numbers
-from experiments.report.paper.connectivity import predicted_gain
+from experiments.report.paper.connectivity import predicted_accuracies
 from experiments.report.paper.full_size import TRIALS
 from experiments.studies.robustness import causes
 from tests.helpers.made_up_runs import write_run
@@ -164,7 +164,8 @@ def test_the_verdicts_state_the_mixing_weight_and_the_choice_of_the_level(tmp_pa
     text = verdicts(sparsity, tmp_path)
     assert f"α = {matcha_weights(paper_graph(38.5), 0.5).alpha:.3f}" in text
     assert "0.41 to 0.45" in text and "maximum" in text
-    predicted = [f"{predicted_gain(FULL_SIZE[KEYS[number]]):.1f}" for number in (7, 9)]
+    means = {number: pd.Series(predicted_accuracies(FULL_SIZE[key])).mean() for number, key in KEYS.items()}
+    predicted = [f"{means[number] - means[number - 1]:.1f}" for number in (7, 9)]
     assert re.findall(r"predicted: ([\d.]+)", text) == predicted
 
 

@@ -73,7 +73,7 @@ def test_the_figures_and_the_page_count_as_show_does(tmp_path, capsys):
     for name, options in (("figures", ["--only", "sparsity"]), ("page", ["--page"])):
         assert script("all", draw, [*options, "--results", str(runs), "--out", str(out / name)]) == 0
         assert f"Not recorded yet at preset smoke: {planned - 20} runs." in " ".join(capsys.readouterr().err.split())
-    figures = "show/paper_sparsity_smoke", "figures/paper_sparsity", "page/paper_sparsity"
+    figures = "show/paper_sparsity_smoke", "figures/paper_sparsity.smoke", "page/paper_sparsity.smoke"
     captions = [f"{figure}.caption.{kind}" for figure in figures for kind in ("txt", "tex")]
     for name in (*captions, "show/paper_sparsity_smoke.tex", "page/index.html", "page/tables.tex"):
         assert f"{planned - 20} of {planned} planned runs" in (out / name).read_text(encoding="utf-8"), name

@@ -79,7 +79,7 @@ def test_the_runs_of_the_grid_give_the_six_tables_and_figures(capsys):
     expected = [paper_tables.render(f"{study.output}.mid", ROOT / "results") for study in SIX]
     assert re.sub(r"Table \d\. ", "", capsys.readouterr().out) == "\n\n".join(expected) + "\n"
     drawn = [path.stem for path in all_figures.draw(Path("mine"), Path("out")) if path.suffix == ".pdf"]
-    assert drawn[:6] == [study.output for study in SIX]
+    assert drawn[:6] == [f"{study.output}.mid" for study in SIX]
 
 
 def test_a_few_shared_runs_do_not_make_a_study_recorded():

@@ -12,7 +12,6 @@ from aldsgd.records.listings import read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
 from experiments.cli import output
-from experiments.report.paper.sparsity import series
 from experiments.report.terminal import to_terminal
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
@@ -21,7 +20,6 @@ from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAP
 from experiments.studies.extended import main_result as extended
 from experiments.study.changed import changed_experiments
 from experiments.study.results import Results
-from figures.paper.sparsity import missing_note
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -179,9 +177,6 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
     assert "use --preset paper or mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
     assert "degree 7 (53.8 %), as the authors compare:\n  missing" in run_study(sparsity, "--list").out
-    panels = series(sparsity.STUDY.load("results", "cpu"))
-    assert missing_note(panels[AUTHORS]).startswith("(not recorded: authors' D-PSGD; ")
-    assert not missing_note(panels[EQUAL_TERMS])
 
 
 def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):

@@ -29,7 +29,6 @@ RESULTS = ROOT / "results"
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {
     *product(("final_accuracy", "group_size"), ("test accuracy (%)",)),
-    *product(("paper_convergence", "paper_convergence.paper"), ("worst worker's test accuracy (%)", "epoch")),
 }
 
 

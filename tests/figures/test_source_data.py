@@ -13,8 +13,10 @@ import pytest
 
 from aldsgd.tables.layouts import to_csv
 from experiments.report.layouts import to_latex
+from experiments.report.paper.convergence import worst_accuracy
 from experiments.study.catalogue import load_study
 from figures import style
+from figures.paper.convergence import running_mean
 from tests.helpers.plotted import assert_shows
 
 ROOT = Path(__file__).parents[2]
@@ -26,7 +28,8 @@ SCRIPTS += ["causes"]
 def test_the_committed_source_data_is_in_the_figure(name):
     study = load_study(name)
     figure = import_module(study.figures[0]).FIGURE.make(study.load(ROOT / "results"))
-    assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.source.csv")
+    stem = study.output + ".mid" * (name in SCRIPTS[1:6])
+    assert_shows(figure, ROOT / "figures" / "generated" / f"{stem}.source.csv")
     assert not re.search(r"python|--\w|script", style.caption_of(figure))
 
 
@@ -37,9 +40,9 @@ def test_a_full_size_figure_shows_its_source_data_under_the_names_of_its_table(n
     results = study.load(ROOT / "results", "paper")
     figure = import_module(study.figures[0]).FIGURE.make(results)
     assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.paper.source.csv")
-    labels = [*figure.legends[0].get_texts(), *(text for axes in figure.axes for text in axes.get_xticklabels())]
+    labels = [*figure.legends[0].get_texts(), *(axes.title for axes in figure.axes)]
     methods = {text.get_text().partition("\n")[0] for text in labels if re.search("SGD|MATCHA", text.get_text())}
-    assert methods <= {line[0] for line in study.table(results).text} and len(methods) == 4 * (name != "sparsity")
+    assert methods <= {line[0] for line in study.table(results).text} and len(methods) == 4 + (name == "sparsity")
 
 
 def test_the_gap_takes_most_of_the_main_figures_axis():
@@ -66,3 +69,12 @@ def test_a_table_has_only_data_rows(name):
     assert (rows.columns[0], rows.columns[-1]) == ("method", "block") and rows["block"].notna().all()
     assert rows.select_dtypes("number").notna().any(axis=1).all()
     assert "**" not in to_csv(table) and "not recorded" not in to_latex(table)
+
+
+def test_a_running_mean_does_not_cross_a_drop_of_the_learning_rate():
+    results = load_study("convergence").load(ROOT / "results", "paper")
+    run = results[0].run
+    raw, smooth = worst_accuracy(run), running_mean(worst_accuracy, run)
+    windows = {5: (5, 10, 15), 50: (40, 45, 50, 55, 60), 100: (90, 95, 100), 105: (105, 110, 115)}
+    for epoch, window in windows.items():
+        assert smooth[epoch] == pytest.approx(sum(raw[each] for each in window) / len(window))

@@ -33,10 +33,9 @@ def assert_shows(figure, path):
                 continue  # only the curve of the worst of these workers is drawn
             if quantity.startswith("target"):
                 assert any(np.allclose(line.get_ydata(), mean) for line in axes.lines)
-            elif quantity.startswith("gain") and along == 1:
-                words = [word for text in axes.texts for word in text.get_text().split()]
-                assert f"{mean:+z.1f}" in words or f"{mean:+z.2f}" in words
-                unexplained &= ~np.isclose(points[:, along], mean, atol=1e-6, rtol=0)
+            elif quantity.startswith("gain") and axes.child_axes:  # it is written above the panel
+                words = [word for text in axes.child_axes[0].get_xticklabels() for word in text.get_text().split()]
+                assert f"{mean:+z.1f}" in words
             else:
                 found = np.isclose(points[:, along], mean, atol=1e-6, rtol=0)
                 if label in HORIZONTAL:

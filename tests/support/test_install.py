@@ -27,7 +27,7 @@ from aldsgd.support.console import listed as shown
 from tests.helpers import warm
 from tests.helpers.clone import ROOT, fresh_clone
 from tests.helpers.pages import commands_of
-from tests.helpers.studies import PAGE_TABLES, PAPER_OUTPUTS
+from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
 from tests.test_page_commands import README, check_output, lines_to_run, recorded_rows, table_rows
@@ -132,7 +132,7 @@ def test_the_page_of_the_paper_has_the_tables_of_a_checkout(site, tmp_path):
     page, markdown, latex = ((folder / name).read_text("utf-8") for name in ("index.html", "tables.md", "tables.tex"))
     assert page.count('class="answer"') == 6
     assert "<code>aldsgd main_result --preset paper --show</code>" in re.sub("</?span>", "", page)
-    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_OUTPUTS)
+    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_FIGURES)
     tables = dict(zip(PAGE_TABLES, markdown.split("**Table ")[1:], strict=True))
     expected = recorded_rows(*PAPER_OUTPUTS)
     assert [row for name in PAPER_OUTPUTS for row in table_rows(tables[name])] == expected

@@ -1,13 +1,11 @@
 """The connected groups of a run as the assumption checker finds them, and the accuracy that their sizes predict."""
 
 from functools import cache
-from statistics import fmean
 from typing import TYPE_CHECKING
 
 from experiments.report.paper.full_size import fitted_accuracy
 from experiments.report.paper.wording import base_algorithm
 from experiments.running.configuration import RunConfig
-from experiments.shared.comparisons import on_graphs
 from experiments.shared.setups.paper import islands
 
 if TYPE_CHECKING:
@@ -37,9 +35,3 @@ def schedule_of(config: RunConfig) -> "Setting":
 def predicted_accuracies(config: RunConfig) -> dict[int, float]:
     """Return worker -> the accuracy (%) with the paper's network that the size of its connected group predicts."""
     return {worker: fitted_accuracy(len(group)) for group in islands(config.record()) for worker in group}
-
-
-def predicted_gain(config: RunConfig) -> float:
-    """Return the mean worker's predicted gain, in points, of a run over its base algorithm on graph A."""
-    rotating, fixed = (fmean(predicted_accuracies(each).values()) for each in (config, on_graphs(config, 1)))
-    return rotating - fixed

@@ -8,7 +8,6 @@ from aldsgd.records.runs import Run
 from aldsgd.tables.cells import Cell, Label, Table
 from aldsgd.tables.words import listed, span
 from experiments.report.paper import further_seeds, wording
-from experiments.report.paper.dips import describe_dip
 from experiments.report.paper.full_size import FullSizeRuns, describe_setting, mean_by_group_size
 from experiments.report.paper.leader_effects import count_verdicts
 from experiments.report.paper.main_result import (
@@ -147,11 +146,6 @@ def _leads_by_seed(root: Path, *, last_epoch: int) -> str:
     return listed(f"{ours[seed] - baseline[seed]:+z.2f}" for seed in sorted(ours))
 
 
-def _main_dip(root: Path) -> str:
-    results = pooled(load_study("main_result").load(root, "paper"))
-    return describe_dip(results, preregistered_rows(results)[AL_DSGD])
-
-
 def _leaders_verdict(root: Path) -> str:
     return further_seeds.answer(further_seeds.LEADERS_QUESTION, MainSeeds.load(root)).outcome
 
@@ -166,7 +160,6 @@ def _describe_main_seeds(root: Path) -> str:
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "seeds of the main result": _describe_main_seeds,
     "verdict on the leaders": _leaders_verdict,
-    "dip in the main figure": _main_dip,
     "leads": partial(_leads_by_seed, last_epoch=200),
     "early leads": partial(_leads_by_seed, last_epoch=100),
     "gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="mean"),
