@@ -17,8 +17,6 @@ from aldsgd.tracking import certified
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
-# The tests download from their own servers. An inherited timeout of years would overflow in the HTTP client.
-os.environ.pop("HF_HUB_ETAG_TIMEOUT", None)
 # A background job starts with these signals ignored, and the commands that the tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)

@@ -17,10 +17,6 @@ from aldsgd.support.errors import ConfigError, one_line
 STALL_SECONDS = 30.0
 
 
-class _TransferError(Exception):
-    """The server or the network has failed, and not the disk."""
-
-
 @contextmanager
 def downloading(name: str, root: Path) -> Iterator[None]:
     """Let one process at a time download a dataset into ``root``. Raises ConfigError if that cannot be written."""
@@ -42,45 +38,45 @@ def download_file(urls: Sequence[str], path: Path, algorithm: str, checksum: str
     ``algorithm`` is hashlib's name for the kind of ``checksum``.
     """
 
-    def is_right(file: Path) -> bool:
-        return hashlib.new(algorithm, file.read_bytes(), usedforsecurity=False).hexdigest() == checksum
+    def is_right(content: bytes) -> bool:
+        return hashlib.new(algorithm, content, usedforsecurity=False).hexdigest() == checksum
 
-    def fetch(url: str, temporary: Path) -> None:
-        with temporary.open("wb") as file:
-            file.writelines(_receive(url))
-        if not is_right(temporary):
-            raise _TransferError("it sent an incomplete or another file, such as the login page of a proxy")
-
-    if path.is_file() and is_right(path):
+    if path.is_file() and is_right(path.read_bytes()):
         return
     failures = []
     for url in urls:
-        print(f"downloading {url}", file=sys.stderr, flush=True)
         try:
-            return replace_file(path, partial(fetch, url))
-        except _TransferError as error:
-            failures.append(f"{url} ({error})")
+            if is_right(content := receive(url)):
+                return store(content, path)
+            failures.append(f"{url} (it sent an incomplete or another file, such as the login page of a proxy)")
+        except ConfigError as error:
+            failures.append(str(error))
     raise ConfigError(
         f"could not fetch {path.name} from {' or '.join(failures)}; check the connection, or fetch that file on "
         f"another machine and put it into {path.parent}"
     )
 
 
-def _receive(url: str) -> Iterator[bytes]:
-    """Yield the content at an address in pieces, with a progress bar on a terminal."""
+def receive(url: str, token: str | None = None) -> bytes:
+    """Return the content at an address. It stays in memory, so that a killed transfer leaves no file."""
     from tqdm import tqdm
 
+    print(f"downloading {url}", file=sys.stderr, flush=True)
     try:
+        request = Request(url, headers={"User-Agent": "aldsgd"})
+        if token:  # which must not follow a redirect to another host
+            request.add_unredirected_header("Authorization", f"Bearer {token}")
         with (
-            urlopen(Request(url, headers={"User-Agent": "aldsgd"}), timeout=STALL_SECONDS) as response,
-            tqdm(total=response.length, unit="B", unit_scale=True, disable=None, leave=False) as bar,
+            urlopen(request, timeout=STALL_SECONDS) as response,
+            tqdm.wrapattr(response, "read", total=response.length, disable=None, leave=False) as counted,
         ):
-            while piece := response.read(2**16):
-                bar.update(len(piece))
-                yield piece
-    except TimeoutError:
-        raise _TransferError(f"no data for {STALL_SECONDS:g} s") from None
-    except (OSError, HTTPException) as error:
+            return b"".join(iter(partial(counted.read, 2**16), b""))
+    except (OSError, HTTPException, ValueError) as error:
         if isinstance(error, HTTPError):
             error.close()
-        raise _TransferError(one_line(error)) from None
+        cause = f"no data for {STALL_SECONDS:g} s" if isinstance(error, TimeoutError) else one_line(error)
+        raise ConfigError(f"{url} ({cause})") from None
+
+
+def store(content: bytes, path: Path) -> None:
+    replace_file(path, lambda temporary: temporary.write_bytes(content))

@@ -180,7 +180,7 @@ def read_tables(name: str, source: DatasetInfo, folder: Path, splits: Sequence[S
             arrays += [images, np.concatenate([labels for _, labels, _ in split])]
         return dict(zip("0123", arrays, strict=True), class_names=tables[0][0][2])
 
-    # Without the folder's path, so that the entry stays valid when a finished download is moved into place.
+    # Without the folder's path, so that the entry stays valid when the folder is moved.
     state = state_of([path for paths in splits for path in paths], folder, source.shape)
     stored = cached_arrays(f"{name}-{state[:12]}", state, decode)
     return [stored[field] for field in "0123"], tuple(stored["class_names"].tolist()) or None

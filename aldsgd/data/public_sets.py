@@ -66,7 +66,6 @@ def obtain(name: str, source: DatasetInfo, root: Path, download: bool) -> Checke
                 warnings.warn(f"{error}; trying torchvision's source instead", stacklevel=2)
         if source.torchvision_class:
             fetch(source, root)
-    hub.discard_partial(name, root)
     return find(name, source, root)
 
 

@@ -153,6 +153,11 @@ def is_value(cell: str) -> bool:
     return number(cell, ".") is not None or number(cell, ",") is not None or when(cell)
 
 
+def is_unit(cell: str) -> bool:
+    """Whether a tidy cell is a unit or a currency, as in "kg", "[$]" or "k€/m2"."""
+    return all(re.fullmatch(rf"%|°[CF]|[kM]?{CURRENCY}|{UNIT}", part) for part in cell.strip("[]()").split("/"))
+
+
 def are_codes(texts: Sequence[str]) -> bool:
     """Whether tidy texts are whole numbers of which some have letters that are no unit, as 2WD, and 12A beside 12."""
     some = [text for text in texts if not text.isdecimal()]

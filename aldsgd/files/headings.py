@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
-from aldsgd.files.cells import UNMARKED, filled, is_date, is_value
+from aldsgd.files.cells import UNMARKED, filled, is_date, is_unit, is_value
 from aldsgd.files.data_names import Asked
 from aldsgd.support.errors import ConfigError, brief
 
@@ -65,14 +65,15 @@ def heading(
 
 def names_below(names: Sequence[str], rows: Sequence[Sequence[str]]) -> int:
     """How many of the ``rows`` below a heading go on with it, as units and questions do: they hold no number, but the
-    first has words above two columns of numbers or more, and none that stands in its column again."""
-    if len(names) < 3 or not all(names[1:]):  # perhaps a word and what it stands for, such as the day of all
-        return 0
+    first has only units, or words above two columns of numbers, and none that stands in its column again."""
+    # Fewer names may be a word and what it stands for, such as the day of all.
+    is_wide = len(names) > 2 and all(names[1:])
     count = next((i for i, row in enumerate(rows) if len(row) != len(names) or any(map(is_value, row))), 0)
     above, below = rows[:count], rows[count:][:300]
     columns = [filled(row[j] for row in below if j < len(row)) for j in range(len(names) if count else 0)]
     numbers = [j for j, cells in enumerate(columns) if cells and all(map(is_value, cells))]
-    go_on = count > 0 and len(numbers) > 1 and len(filled(above[0][j] for j in numbers)) > 1
+    words = filled(above[0][j] for j in numbers) if count else []
+    go_on = (is_wide and len(words) > 1) or (words and all(map(is_unit, filled(above[0]))))
     again = any(cell in cells for row in above for cell, cells in zip(row, columns, strict=True))
     return count if go_on and not again else 0
 

@@ -4,6 +4,7 @@ import hashlib
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 import pytest
 from torchvision import datasets
@@ -27,22 +28,25 @@ FIRST_FILES = {
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_HEAD(self):
-        self.begin(10_000)
-
     def begin(self, length):
         self.send_response(200)
-        for header in {"Content-Length": length, "ETag": '"1"', "X-Repo-Commit": "0" * 40}.items():
-            self.send_header(*header)
+        self.send_header("Content-Length", length)
         self.end_headers()
 
     def do_GET(self):
         server, name = self.server, self.path.rpartition("/")[2]
         server.requests.append(self.path)
         content = b"<html>Please log in</html>" if server.fault == "login page" else server.files.get(name)
-        if server.fault in ("stall", "cut"):
+        server.tokens.append(self.headers["Authorization"])
+        if server.fault == "silent":
+            server.closing.wait()
+        elif server.fault == "redirect" and self.path != "/elsewhere":
+            self.send_response(302)
+            self.send_header("Location", "/elsewhere")
+            self.end_headers()
+        elif server.fault in ("stall", "cut"):
             self.begin(10_000)
-            self.wfile.write(bytes(1000) if "Range" not in self.headers else b"")
+            self.wfile.write(bytes(1000))
             server.closing.wait(None if server.fault == "stall" else 0)
         elif content is None or self.path.startswith("/broken/"):
             self.send_error(503)
@@ -59,6 +63,7 @@ def server(monkeypatch):
     """Serve every address from which the project downloads."""
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.requests, server.files, server.fault, server.closing = [], {}, None, threading.Event()
+        server.tokens = []
         server.url = url = f"http://127.0.0.1:{server.server_port}"
         for name, value in {"no_proxy": "127.0.0.1", "HF_ENDPOINT": url, "HF_HUB_OFFLINE": "1"}.items():
             monkeypatch.setenv(name, value)
@@ -98,16 +103,32 @@ def test_a_failed_download_names_its_address_and_leaves_no_file(server, monkeypa
     assert f"put it into {tmp_path}" in error and not [path for path in tmp_path.rglob("*") if path.is_file()]
 
 
-@pytest.mark.long
-def test_a_stalled_hub_is_named_and_left_for_the_other_source(server, monkeypatch, tmp_path):
-    server.fault = "stall"
+@pytest.mark.parametrize("fault", ["silent", "stall"])
+def test_a_stalled_hub_is_named_and_left_for_the_other_source(server, monkeypatch, tmp_path, fault):
+    server.fault = fault
     monkeypatch.delenv("HF_HUB_OFFLINE")
-    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_TELEMETRY", True)
-    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DOWNLOAD_TIMEOUT", 0.05)
     monkeypatch.setattr(downloads, "STALL_SECONDS", 0.05)
     address = f"{server.url}/datasets/uoft-cs/cifar10/resolve/main/plain_text/train-00000-of-00001.parquet"
     with pytest.warns(UserWarning, match=address), pytest.raises(ConfigError, match="cifar-10-python.tar.gz"):
         load("cifar10", tmp_path, download=True)
+
+
+def test_only_the_hub_gets_its_token(server, monkeypatch, tmp_path):
+    server.fault = "redirect"
+    monkeypatch.delenv("HF_HUB_OFFLINE")
+    monkeypatch.setenv("HF_TOKEN", "made-up\n")
+    with pytest.warns(UserWarning, match="503"), pytest.raises(ConfigError):
+        load("cifar10", tmp_path, download=True)
+    assert server.tokens == ["Bearer made-up", None, None, None]
+
+
+def test_no_file_exists_during_a_transfer_that_a_kill_would_leave(server, monkeypatch, tmp_path):
+    files = []
+    monkeypatch.setattr(Handler, "end_headers", lambda self: files.extend(filter(Path.is_file, tmp_path.rglob("*"))))
+    monkeypatch.delenv("HF_HUB_OFFLINE")
+    with pytest.warns(UserWarning), pytest.raises(ConfigError):
+        load("cifar10", tmp_path, download=True)
+    assert len(server.requests) == 2 and files == []
 
 
 def test_the_command_fetches_each_dataset_once_and_goes_on_after_a_failure(server, fashion, monkeypatch, tmp_path):

@@ -228,11 +228,6 @@ class Server:
             def log_request(self, *_):
                 server.requests += [self.path] * (self.command == "GET")
 
-            def end_headers(self):
-                self.send_header("X-Repo-Commit", "0" * 40)
-                self.send_header("ETag", '"1"')
-                super().end_headers()
-
             def log_message(self, *_):
                 pass
 
@@ -265,7 +260,6 @@ def server(tmp_path, monkeypatch):
     monkeypatch.setenv("no_proxy", "127.0.0.1")
     monkeypatch.delenv("HF_HUB_OFFLINE", raising=False)
     monkeypatch.setenv("HF_ENDPOINT", server.url)
-    monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_TELEMETRY", True)
     monkeypatch.setattr(torchvision_datasets.CIFAR10, "url", f"{server.url}/cifar-10-python.tar.gz")
     yield server
     server.http.shutdown()

@@ -768,3 +768,13 @@ def test_an_opendocument_sheet_gives_the_data_of_its_csv(tmp_path):
     sizes.to_csv(tmp_path / "sizes.csv", index=False)
     sheet, text = (load(f"table:{tmp_path}/sizes.{suffix}") for suffix in ("ods", "csv"))
     assert sheet.train_inputs.equal(text.train_inputs) and sheet.train_targets.equal(text.train_targets)
+
+
+@pytest.mark.parametrize("units", ["m2,$", ",$", "-,-,$", ",,[k€]", "%,$/m2", "m2,kg,EUR"])
+def test_a_row_of_units_is_dropped_however_few_columns_have_one(tmp_path, units):
+    names = ["area", "weight", "price"][-len(units.split(",")) :]
+    rows = [",".join(str(1.5 * k + j) for j in range(len(names))) for k in range(50)]
+    (tmp_path / "units.csv").write_text("\n".join([",".join(names), units, *rows]), encoding="utf-8")
+    data = load(f"table:{tmp_path / 'units.csv'}")
+    assert data.table.target == "price" and len(data.train_targets) + len(data.test_targets) == 50
+    assert "1 line above the table left out" in data.table.notes

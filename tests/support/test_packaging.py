@@ -55,7 +55,6 @@ def test_every_data_file_is_listed():
 def test_the_constraints_are_the_versions_of_recorded_runs():
     lines = (ROOT / "constraints.txt").read_text(encoding="utf-8").splitlines()
     pinned = dict(line.split("==") for line in lines if line and not line.startswith("#"))
-    del pinned["huggingface_hub"]  # it only downloads, so runs do not record it
     records = (json.loads(path.read_text(encoding="utf-8")) for path in (ROOT / "results" / "runs").glob("*.json"))
     environments = [record["environment"]["versions"] for record in records]
     assert pinned in [
