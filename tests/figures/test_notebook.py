@@ -118,7 +118,7 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     assert "/home/" not in said and str(ROOT) not in said and "Error" not in said
     assert NOTEBOOK.stat().st_size < 600_000
     assert said.lstrip().startswith(("Exception reporting", "D-PSGD (baseline)")) and re.search(
-        r"0 +main_result +4 ", said
+        r"0 +main_result +7 ", said
     )
     root = ROOT / "results"
     for name in names(root):
