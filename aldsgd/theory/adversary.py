@@ -48,6 +48,26 @@ def greedy_rate(steps: Sequence[np.ndarray], rounds: int = 24, starts: int = 8, 
     return best
 
 
+def can_grow(steps: Sequence[np.ndarray], factor: float) -> bool:
+    """Whether greedy play on consecutive steps, each with its matrices (D_t, n, n), multiplies disagreement by this.
+
+    A rate does not show this, since later steps may undo the growth. In training, the models would not recover.
+    """
+    distinct = {id(matrices): matrices for matrices in steps}
+    if all(matrices.min() > -1e-12 for matrices in distinct.values()):
+        return False
+    parts = {key: disagreement_part(matrices) for key, matrices in distinct.items()}
+    squares = {key: each.mT @ each for key, each in parts.items()}
+    moment = start = np.eye(steps[0].shape[-1] - 1)
+    for key in map(id, steps):
+        part = parts[key][np.tensordot(squares[key], moment).argmax()]
+        moment = part @ moment @ part.T
+        if (growth := np.linalg.eigvalsh(moment)[-1]) > factor:
+            return True
+        moment = moment if growth > 1 else start
+    return False
+
+
 def worst_one_step(matrices: np.ndarray) -> float:
     """max over the matrices (D, n, n) of ||(I - J) C||_2^2: below one, every sequence contracts; the crude test."""
     return float(np.linalg.norm(disagreement_part(matrices), 2, axis=(-2, -1)).max() ** 2)

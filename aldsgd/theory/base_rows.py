@@ -103,7 +103,10 @@ def check_long_run(setting: Setting, results: dict[str, Result]) -> dict[str, Re
         groups = groups_of_matrices(phase.matrices)
         connected = check_connectivity(groups, setting.worker_names, phase)
         rate = _check_push_sum(phase) if is_push_sum else _check_rate(setting, phase, results["w_rows"])
-        phases.append(PhaseResult(phase.steps, groups, connected, rate))
+        are_steps = not (setting.is_random or phase.is_abridged) and (
+            len(setting.phases) > 1 or len(phase.matrices) > 1
+        )
+        phases.append(PhaseResult(phase.steps, groups, connected, rate, [*phase.matrices[:, None]] * are_steps))
     connected, rate, steady = join_phases(phases)
     rows = {"connected": connected, "steady": steady}
     if is_push_sum:

@@ -8,8 +8,10 @@ from functools import cache
 from typing import Any
 
 from aldsgd.baselines import discovery
+from aldsgd.baselines.dpsgd import DPSGD
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import Arcs, Pairs
+from aldsgd.graphs.schedules import in_turn
 from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Exchange, Given, Gossip, Step
@@ -87,20 +89,15 @@ class WithEdgeWeight(Algorithm):
         return replace(step, after=tuple(replace(exchange, rule=self.rule) for exchange in step.after))
 
 
-class GivenMatrices(Algorithm):
-    """D-PSGD with the matrices of a periodic schedule."""
-
-    def __init__(self, schedule: Sequence[GossipStep]) -> None:
-        self.n, self.steps, self.convert = schedule[0].n, schedule, cache(_as_step)
-
-    def step(self, t: int) -> Step:
-        return self.convert(self.steps[t % len(self.steps)])
+def dpsgd_with(schedule: Sequence[GossipStep]) -> DPSGD:
+    """Return D-PSGD with the given matrices of a period."""
+    return DPSGD(in_turn("given by W", schedule[0].n, list(map(cache(_as_exchange), schedule))))
 
 
-def _as_step(step: GossipStep) -> Step:
+def _as_exchange(step: GossipStep) -> Exchange:
     """A worker's leaders are among those whose models it receives, so a one-way edge must stay one."""
     weights: Any = step.matrix
     n, receives = step.n, weights != 0
     rounds = (tuple(((i + hop) % n, i) for i in range(n) if receives[i, (i + hop) % n]) for hop in range(1, n))
     links = Pairs(step.graph.matchings) if (receives == receives.T).all() else Arcs(tuple(filter(None, rounds)))
-    return Step(after=(Exchange(links, Given(weights), stochastic=False),))
+    return Exchange(links, Given(weights), stochastic=False)

@@ -11,7 +11,6 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.baselines.discovery import METHODS
 from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.schedules import Schedule
-from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_counts
 from aldsgd.theory.built_methods import entry_of
@@ -119,7 +118,6 @@ class CheckOptions:
         self._check_number("steps", 1, LARGEST_CONSTANT)
         checked_counts(self.given("steps", "graphs", "workers", "period"))
         if self.workers is not None:
-            self._check_matcha_size(self.workers)
             check_worker_count(self.workers)
         checked_choice("base algorithm", self.base_name, BASES)
         if self.order is not None:
@@ -130,11 +128,9 @@ class CheckOptions:
                 raise ConfigError("the force scale only applies to the printed order: add --order printed")
         self._check_source()
         if self.budget is not None and self.base_name != "matcha":
-            raise ConfigError(f"a budget only applies to MATCHA: {self._advice_on_budget()}")
-
-    def _advice_on_budget(self) -> str:
-        has_base = self.has_modelled_base and self.method in (None, "aldsgd")
-        return "add --base matcha" if has_base and self.base is None else "leave out --budget"
+            can_choose = self.has_modelled_base and self.method in (None, "aldsgd") and self.base is None
+            advice = "add --base matcha" if can_choose else "leave out --budget"
+            raise ConfigError(f"a budget only applies to MATCHA: {advice}")
 
     def given(self, *names: str) -> dict[str, Any]:
         return {name: getattr(self, name) for name in names if getattr(self, name) is not None}
@@ -241,12 +237,7 @@ class CheckOptions:
             return parse_set(given[0], count)
         return dynamic_set(graphs[0], count)
 
-    def _check_matcha_size(self, workers: int) -> None:
-        if "matcha" in (self.base_name, self.method) and workers > MOST_MATCHA_WORKERS:
-            raise ConfigError(f"the check of MATCHA needs 2 to {MOST_MATCHA_WORKERS} workers, not {workers}")
-
     def _check_size(self, graphs: int, workers: int) -> None:
-        self._check_matcha_size(workers)
         if workers <= MOST_LED_WORKERS:
             return
         most_graphs = most_steps(workers) // (2 if self.base_name == "authors" else 1)

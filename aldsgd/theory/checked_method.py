@@ -1,11 +1,12 @@
 """Build the method that the options of a check name, find its base algorithm, and start reading their code."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.al_dsgd import ALDSGD
 from aldsgd.baselines.dpsgd import DPSGD
+from aldsgd.graphs import Topology
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.checks import checked
@@ -23,6 +24,10 @@ if TYPE_CHECKING:
 class CheckedMethod(CheckOptions):
     """The method that is checked, and its leaders. Modules that import torch are imported where they are needed."""
 
+    @cached_property
+    def _given_graphs(self) -> tuple[Topology, ...]:
+        return self.load_graphs(self.workers)
+
     def _build(self, name: str | type, options: Mapping[str, Any]) -> Algorithm:
         """Build a method on the graphs or the schedule."""
         schedule = self.named_schedule
@@ -30,7 +35,7 @@ class CheckedMethod(CheckOptions):
             if name != "dpsgd":
                 raise ConfigError("build the method on this Schedule yourself, and pass the instance")
             return DPSGD(schedule)
-        graphs = () if schedule else self.load_graphs(self.workers)
+        graphs = () if schedule else self._given_graphs
         workers = graphs[0].n if graphs else self.workers or DEFAULT_WORKERS
         rotation = self.rotation_name if len(graphs) > 1 else "uniform"
         return build_method(
@@ -60,23 +65,12 @@ class CheckedMethod(CheckOptions):
         base = self._build(MODELLED_BASES[self.base_name], options)
         return base if self.alpha is None else WithEdgeWeight(base, self.alpha)
 
-    @property
-    def _aldsgd_inside(self) -> ALDSGD | None:
-        return next((method for method in nested(self.algorithm) if isinstance(method, ALDSGD)), None)
-
-    def _read(self, method: Algorithm) -> "Reading":
-        from aldsgd.theory.method_matrices import Reading
-
-        return Reading(method, self.lr, self._steps_to_read)
-
-    @property
-    def _steps_to_read(self) -> int:
-        return self.steps
-
     @cached_property
     def reading(self) -> "Reading":
         """What the code of the method does."""
-        return self._read(self.algorithm)
+        from aldsgd.theory.method_matrices import Reading
+
+        return Reading(self.algorithm, self.lr, self.steps)
 
     @cached_property
     def has_leaders(self) -> bool:
@@ -85,7 +79,7 @@ class CheckedMethod(CheckOptions):
             return self._is_aldsgd_on_base and not (self.probed is not None and self.probed.fault)
         if not self.reading.has_leaders:
             return False
-        if self._leader_arguments and not (isinstance(self.method, str | type) and self._aldsgd_inside):
+        if self._leader_arguments and not (isinstance(self.method, str | type) and self.reading.aldsgd):
             raise ConfigError(f"{plain(self.method_name)} has its own leaders: leave out the options of AL-DSGD")
         return True
 
@@ -94,7 +88,7 @@ class CheckedMethod(CheckOptions):
         """The same for the method without its leaders; None if it has leaders, and no such method inside."""
         if not self.has_leaders:
             return self.reading
-        inner = map(self._read, nested(getattr(self.algorithm, "core", None)))
+        inner = (replace(self.reading, method=each) for each in nested(getattr(self.algorithm, "core", None)))
         return next((reading for reading in inner if not reading.has_leaders), None)
 
     @property
@@ -112,7 +106,7 @@ class CheckedMethod(CheckOptions):
     @cached_property
     def leader_options(self) -> dict[str, Any]:
         """The values of ``LEADER_FIELDS`` at the first step; empty for a method without AL-DSGD's leaders."""
-        if not self.has_leaders or (method := self._aldsgd_inside) is None:
+        if not self.has_leaders or (method := self.reading.aldsgd) is None:
             return {}
         arguments = *method.coefficients_at(0), method.order, "lr" if method.scaled else "one"
         return dict(zip(LEADER_FIELDS, arguments, strict=True))
@@ -120,9 +114,11 @@ class CheckedMethod(CheckOptions):
     @property
     def leading(self) -> Leading:
         """The leaders of the closed form."""
-        if not self.leader_options:
-            return CORE
-        c1, c2, p1, p2, order, scale = self.leader_options.values()
-        if order == "released":
+        return self.leading_with(list(self.leader_options.values())[:4]) if self.leader_options else CORE
+
+    def leading_with(self, coefficients: Sequence[float]) -> Leading:
+        """The same with other values of c1, c2, p1 and p2."""
+        c1, c2, p1, p2 = coefficients
+        if self.leader_options["order"] == "released":
             return Leading.released(c1, c2, p1, p2)
-        return Leading.printed(c1, c2, p1, p2, scale=self.lr if scale == "lr" else 1.0)
+        return Leading.printed(c1, c2, p1, p2, scale=self.lr if self.leader_options["force_scale"] == "lr" else 1.0)

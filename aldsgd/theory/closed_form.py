@@ -39,7 +39,7 @@ def matches_closed_form(reading: Reading, schedule: Sequence[GossipStep], leadin
     run = reading.runner()
     for t in chosen:
         form, draw = schedule[t % period], Draw.random(method.n, rng)
-        outcome = form.outcome(_active_matchings(form, reading.step(t)), draw.losses)
+        outcome = form.outcomes_for(_active_matchings(form, reading.step(t)), draw.losses[None])
         (expected,) = leading.mixing_matrices(form, outcome)
         (averaging,) = Leading(leading.weights).mixing_matrices(form, outcome) if leading != CORE else (expected,)
         response = run(t, draw)

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from aldsgd.support.progress import with_progress
 from aldsgd.theory.intervals import BATCHES, interval_from_batches
 from aldsgd.theory.leaders import combine, compress, mean_square_radius, operator, step_terms
 from aldsgd.theory.mixing import GossipStep, Outcomes, can_list_outcomes, distinct, selection
@@ -70,7 +71,8 @@ class Contraction:
         """Return r twice if it is exact, and otherwise an interval from independent simulations."""
         if self.is_exact(weights):
             return (rate := self.rate(weights)), rate
-        rates = [Contraction(self.schedule, self.force, seed).rate(weights) for seed in range(BATCHES)]
+        seeds = with_progress(range(BATCHES), "Estimating the rate")
+        rates = [Contraction(self.schedule, self.force, seed).rate(weights) for seed in seeds]
         low, high = interval_from_batches(float(np.mean(rates)), rates)
         return low if self.is_connected else max(low, 1.0), high
 
@@ -194,11 +196,11 @@ class Contraction:
             return []
         points, halvings = (48, 16) if exact and self.n <= 64 else (8, 12 if exact else 6)
         grid = sorted({*np.linspace(0, limit, points + 1).tolist(), *extra})
-        inside = [rate(value) < BELOW_ONE for value in grid]
+        inside = [rate(value) < BELOW_ONE for value in with_progress(grid, "Searching a range")]
         ends = [0.0] if inside[0] else []
         for k in np.flatnonzero(np.diff(inside)):
             low, high = grid[k], grid[k + 1]
-            for _ in range(halvings):
+            for _ in with_progress(range(halvings), "Refining a range"):
                 middle = (low + high) / 2
                 low, high = (middle, high) if (rate(middle) < BELOW_ONE) == inside[k] else (low, middle)
             if inside[k]:

@@ -1,5 +1,10 @@
 """Describe the setting of a check, with every default filled in: as lines of text, and as the columns of a table."""
 
+from collections.abc import Sequence
+from numbers import Real
+
+from aldsgd.method.changes import ASSIGNED
+from aldsgd.support.as_python import ours
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.check_options import BASES, CONSTANTS, LEADER_FIELDS
 from aldsgd.theory.rounding import in_full
@@ -18,14 +23,22 @@ def describe(setting: Setting) -> list[str]:
 
 
 def method_title(setting: Setting) -> str:
-    """Name the method that was checked, with the options that were given for it."""
+    """Name the method that was checked, with its options."""
     if setting.matrix is not None and not setting.has_leaders:
         return "The given matrices"
     name = plain(setting.method_name) or (
         "aldsgd" if setting.has_leaders else BASES[setting.base_name].replace("the", "The", 1)
     )
-    options = ", ".join(f"{option} = {plain(str(value))}" for option, value in (setting.method_options or {}).items())
+    options = ", ".join(f"{option} = {plain(str(value))}" for option, value in _options(setting).items())
     return ("AL-DSGD" if name in ("aldsgd", "ALDSGD") else name) + (f" with {options}" if options else "")
+
+
+def _options(setting: Setting) -> dict[str, object]:
+    """Return the options that were given, and all those of a user's class."""
+    is_own = setting.has_custom_method and not ours(type(setting.algorithm))
+    arguments = getattr(setting.algorithm, "made_with", {}) if is_own else {}
+    own = {name.removeprefix(ASSIGNED): value for name, value in arguments.items() if isinstance(value, Real | str)}
+    return {**own, **(setting.method_options or {})}
 
 
 def as_columns(setting: Setting) -> dict[str, str | float]:
@@ -36,17 +49,18 @@ def as_columns(setting: Setting) -> dict[str, str | float]:
         "workers": setting.worker_count,
         "graphs": max(len(setting.intended_graphs), 1),
         "rotation": setting.rotation_name if len(setting.intended_graphs) > 1 else "",
-        "base": setting.base_name,
+        "base": "" if setting.has_custom_method else setting.base_name,
         "budget": setting.matcha_budget if setting.base_name == "matcha" else "",
         "alpha": "; ".join(dict.fromkeys(map(in_full, setting.alphas))),
         "matrix": "" if setting.matrix is None else "custom",
         **dict.fromkeys(LEADER_FIELDS, ""),
         **setting.leader_options,
+        **{name: _span(values) for name, values in _coefficients(setting).items() if min(values) < max(values)},
         **({} if setting.leader_options.get("order") == "printed" else {"force_scale": ""}),
         **dict.fromkeys(constants, ""),
         **setting.given(*constants),
         "algorithm": setting.method_name,
-        "method_options": "; ".join(f"{name}={value}" for name, value in (setting.method_options or {}).items()),
+        "method_options": "; ".join(f"{name}={value}" for name, value in _options(setting).items()),
         "period": "" if setting.sequence.is_sample or setting.obstacle else len(setting.matrices),
         "zero_below": "" if setting.zero_below is None else setting.zero_below,
         "exact_weights": "yes" if setting.has_exact_weights else "",
@@ -97,10 +111,25 @@ def _describe_base(setting: Setting) -> str:
 def _describe_leaders(setting: Setting) -> str:
     if not setting.leader_options:
         return f"those of {plain(setting.method_name)}"
-    c1, c2, p1, p2, order, scale = setting.leader_options.values()
+    order, scale = setting.leader_options["order"], setting.leader_options["force_scale"]
     pull = {"one": ", pull not scaled", "lr": ", pull scaled by η"}[scale] if order == "printed" else ""
-    when = " at step 0" if setting.has_leaders and setting.algorithm.tells_time else ""
+    c1, c2, p1, p2 = spans = [_span(values) for values in _coefficients(setting).values()]
+    totals = [sum(setting.leading_with(each).weights[1:]) for each in set(setting.reading.coefficients.values())]
+    when = " over the run" if " to " in "".join(spans) else ""
     return (
-        f"w_N = {c1:g}, w_τ = {c2:g}, λ_N = {p1:g}, λ_τ = {p2:g}{when}, {order} order{pull}; "
-        f"the two leaders' total weight is ω = {sum(setting.leading.weights[1:]):.4g}"
+        f"w_N = {c1}, w_τ = {c2}, λ_N = {p1}, λ_τ = {p2}{when}, {order} order{pull}; "
+        f"the two leaders' total weight is ω = {_span(totals, digits=4)}"
     )
+
+
+def _coefficients(setting: Setting) -> dict[str, Sequence[float]]:
+    """Return the values that each of the leaders' four coefficients takes in the run."""
+    steps = setting.reading.coefficients.values() if setting.leader_options else ()
+    return dict(zip(LEADER_FIELDS, zip(*steps, strict=True), strict=False))
+
+
+def _span(values: Sequence[float], digits: int = 6) -> str:
+    """Give the smallest and the largest value, or one if they are equal. What has faded away is 0."""
+    low, high = min(values), max(values)
+    ends = 0 if abs(low) < 1e-6 * high else low, high
+    return " to ".join(dict.fromkeys(f"{end:.{digits}g}" for end in ends))

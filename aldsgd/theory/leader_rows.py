@@ -132,8 +132,11 @@ def _check_closed_worst_case(setting: Setting, random_rate: Result) -> Result:
     # Ordering the losses at random is one of the adversary's strategies.
     low = max(played, random_rate.low)
     high = max(worst_case.upper_bound(schedule, leading), low)
-    method = "estimate" if random_rate.method == "estimate" and played < low else "bounds"
-    if high >= BELOW_ONE and worst_case.always_contracts(schedule, leading):
+    is_sampled = random_rate.method == "estimate" if played < low else setting.is_random
+    method = "estimate" if is_sampled else "bounds"
+    only_attracts = min(*leading.weights, *leading.force) >= 0 and sum(leading.force) < 1
+    floors = leading.weights[0] * np.array([step.gossip for step in distinct(schedule)])
+    if high >= BELOW_ONE and only_attracts and worst_case.always_contracts(floors):
         return Result(f"{round_bound(low, math.floor)} ≤ r < 1", True, low, 1.0, method)
     return as_worst_case(low, high, method)
 

@@ -8,13 +8,13 @@ nothing is sampled. That is a model; losses of a run are not independent from st
 """
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from functools import reduce
 
 import numpy as np
 
+from aldsgd.baselines.dpsgd import DPSGD
 from aldsgd.graphs import Rotation, Topology, as_graphs
-from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.mixing import GossipStep, base_schedule, closed_neighbourhoods, selection
 from aldsgd.theory.spectra import disagreement_basis
@@ -25,12 +25,6 @@ MOST_MATCHINGS = 16  # whose subsets are all listed
 MOST_WORKERS = 64  # n^4 numbers for each of sixteen moments: 2.1 GB, twice
 
 
-def in_turn(graphs: Topology | Sequence[Topology]) -> tuple[Topology, ...]:
-    """One graph, or several that take turns, as methods take them: who has a name is one worker in all."""
-    listed = [*graphs] if isinstance(graphs, Iterable) else []
-    return as_graphs(listed if any(isinstance(one, Topology) for one in listed) else graphs, allow_disconnected=True)
-
-
 def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | None = None,
                    period: int | None = None, rule: str = "nonzero",
                    matrix: np.ndarray | None = None) -> list[GossipStep]:  # fmt: skip
@@ -39,32 +33,19 @@ def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | N
     ``matrix`` is a custom mixing matrix (n, n) for a single graph, as for ``DPSGD``. To use several matrices,
     concatenate their schedules.
     """
-    graphs = in_turn(graphs)
-    rotation = Rotation.over(graphs, rotation)
+    method = DPSGD(graphs, rotation, alpha_rule=rule, allow_disconnected=True, matrix=matrix)
     if matrix is None:
-        steps = [GossipStep(graph, equal_weight_alpha(graph.laplacian, rule)) for graph in graphs]
+        steps = list(map(GossipStep, method.graphs, method.alphas))
     else:
-        steps = [weighted(graphs, matrix)]
-    return [steps[rotation.at(t)] for t in range(period or rotation.period)]
-
-
-def weighted(graphs: Sequence[Topology], matrix: np.ndarray) -> GossipStep:
-    """A step with this W on the only graph. Raises ConfigError for one that ``DPSGD`` does not take."""
-    check_gossip_matrix(matrix)
-    matrix = np.array(matrix, dtype=float)
-    if len(graphs) > 1:
-        raise ConfigError(f"one matrix for {len(graphs)} graphs: add dpsgd_schedule(graph, matrix=W) of each")
-    (graph,) = graphs
-    if len(matrix) != graph.n:
-        raise ConfigError(f"a matrix of shape {matrix.shape} for {graph.n} workers: give n rows of n numbers")
-    if matrix[~closed_neighbourhoods(graph)].any():
-        raise ConfigError("the matrix has weight between workers that no edge joins: add the edge, or 0")
-    return GossipStep(graph, 1.0, matrix=matrix)
+        steps = [GossipStep(method.graphs[0], 1.0, matrix=np.array(matrix, dtype=float))]
+        if steps[0].gossip[~closed_neighbourhoods(method.graphs[0])].any():
+            raise ConfigError("the matrix has weight between workers that no edge joins: add the edge, or 0")
+    return [steps[method.rotation.at(t)] for t in range(period or method.rotation.period)]
 
 
 def matcha_schedule(graphs: Topology | Sequence[Topology], budget: float) -> list[GossipStep]:
     """MATCHA: every subset of matchings with its probability. Raises ConfigError for more than 16 matchings."""
-    graphs = in_turn(graphs)
+    graphs = as_graphs(graphs, allow_disconnected=True)
     for graph in graphs:
         if len(graph.matchings) > MOST_MATCHINGS:
             raise ConfigError(

@@ -1,6 +1,7 @@
 """The checks on the matrices C that a method's own code gives in each phase, where no closed form equals them."""
 
 import math
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -8,7 +9,7 @@ import numpy as np
 from aldsgd.theory import worst_case
 from aldsgd.theory.adversary import greedy_rate
 from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
-from aldsgd.theory.intervals import BATCHES, rate_interval, rate_of_choices
+from aldsgd.theory.intervals import rate_interval, rate_of_choices
 from aldsgd.theory.leader_verdicts import (
     LEADER_ROWS,
     RANGE_ROWS,
@@ -17,7 +18,9 @@ from aldsgd.theory.leader_verdicts import (
     as_upper_bound,
     as_worst_case,
     judge_consensus,
+    round_bound,
 )
+from aldsgd.theory.mixing import MOST_ENUMERATED
 from aldsgd.theory.phase_rows import PhaseResult, check_connectivity, check_sampled_rate, join_phases, worst_phase
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.verdicts import Result, as_rate, largest_error, undefined
@@ -43,12 +46,16 @@ def check_led_phases(setting: Setting) -> dict[str, Result]:
     if rows["worst_rate"].holds:  # the phase with the largest lower bound need not have the largest upper bound
         worst, high = rows["worst_rate"], max(each["worst_rate"].largest for each in found)
         rows["worst_rate"] = worst if high == worst.largest else as_worst_case(worst.low, high)
-    for key in ("random_rate", "consensus"):
-        judged = [
-            PhaseResult(phase.steps, phase.groups(setting.worker_count), each["connected"], each[key])
-            for phase, each in zip(phases, found, strict=True)
-        ]
-        rows["connected"], rows[key], rows["steady"] = join_phases(judged)
+    judged = [
+        PhaseResult(phase.steps, phase.groups(setting.worker_count), each["connected"], each["random_rate"])
+        for phase, each in zip(phases, found, strict=True)
+    ]
+    rows["random_rate"] = join_phases(judged)[1]
+    judged = [
+        result._replace(rate=each["consensus"], matrices=phase.consecutive)
+        for result, phase, each in zip(judged, phases, found, strict=True)
+    ]
+    rows["connected"], rows["consensus"], rows["steady"] = join_phases(judged)
     return rows
 
 
@@ -71,16 +78,14 @@ def _check_phase(setting: Setting, phase: "LedPhase") -> dict[str, Result]:
 
     is_fixed = all(len(matrices) == 1 for matrices in phase.choices)
     remembers = behaviour.remembers_scores and not is_fixed
-    rate = REMEMBERED if remembers else _check_random_rate(phase, is_split)
-    worst = rate if is_fixed else _check_worst_case(phase, rate, needs_upper_bound=remembers)
+    # With a memory, the rate is not that of the method, but it may find that the sample shows nothing.
+    rate = REMEMBERED if remembers and phase.sample is None else _check_random_rate(phase, is_split)
+    if is_fixed or phase.sample is not None and rate.method == "none":
+        worst = rate
+    else:
+        worst = _check_worst_case(phase, 0.0 if remembers else np.nan_to_num(rate.low), needs_upper_bound=remembers)
     consensus = judge_consensus(rate, worst, remembers=remembers, is_split=is_split)
-    if (
-        consensus.holds
-        and phase.sample is not None
-        and phase.sample.drifts
-        and _some_losses_diverge(phase.sample.matrices)
-    ):
-        consensus = undefined(f"it depends on the losses: random ones give {rate.value}, but others may diverge")
+    rate = REMEMBERED if remembers else rate
     if behaviour.copies and not is_split:
         # These rates hold for any values of the copies, whereas a run starts with particular ones.
         doubt = undefined("its stored copies do not contract from every state, but a run may not reach such a state")
@@ -91,7 +96,12 @@ def _check_phase(setting: Setting, phase: "LedPhase") -> dict[str, Result]:
 
 def _check_random_rate(phase: "LedPhase", is_split: bool) -> Result:
     if phase.sample is not None:
-        return check_sampled_rate(phase.sample)
+        rate = check_sampled_rate(phase.sample)
+        if not (rate.holds and phase.edges_repeat):
+            return rate
+        # The sample averages over many steps, so it hides how far the rate moves with the weights.
+        rates = [rate, *(_check_random_rate(stretch, is_split) for stretch in phase.stretches)]
+        return as_rate(np.min([each.low for each in rates]), np.max([each.largest for each in rates]), "estimate")
     if phase.is_exact:
         low = high = rate_of_choices(phase.choices, phase.period)
     else:
@@ -101,46 +111,46 @@ def _check_random_rate(phase: "LedPhase", is_split: bool) -> Result:
     return as_rate(low, high, "exact" if phase.is_exact else "estimate")
 
 
-def _check_worst_case(phase: "LedPhase", random_rate: Result, *, needs_upper_bound: bool) -> Result:
-    if phase.sample is not None:
-        return undefined("the worst case is computed only for steps that repeat")
-    choices, counts = zip(*map(_distinct_matrices, phase.choices), strict=True)
-    low = 0.0 if random_rate.method == "none" else random_rate.low
-    if len(phase.period) <= LONGEST_PLAYED:
-        low = max(
-            low, greedy_rate([choices[k][:1024] for k in phase.period], starts=2 if len(phase.period) < 64 else 1)
-        )
-    high = math.inf
-    if low < BELOW_ONE and (phase.is_exact or needs_upper_bound):
-        is_complete = phase.is_exact or all(len(each) == 1 or each.min() >= FEWEST_REPEATS for each in counts)
-        if is_complete or all(map(_has_every_pair_of_rows, phase.choices)):
-            high = worst_case.pairwise_bound(choices, phase.period)
-        if is_complete:
-            high = min(high, worst_case.listed_upper_bound(choices, phase.period))
-    is_estimate = not phase.is_exact and high < math.inf
-    return as_worst_case(low, max(low, high), "estimate" if is_estimate else "bounds")
+def _check_worst_case(phase: "LedPhase", low: float, *, needs_upper_bound: bool) -> Result:
+    """Bound the rate for the worst losses, which is at least ``low``. Of changing weights, the worst ones count."""
+    stretches = phase.stretches or (phase,)
+    low, period = max(low, *map(_play, stretches)), stretches[0].period
+    if low < BELOW_ONE and phase.edges_repeat and (phase.is_exact or needs_upper_bound):
+        # A bound for any choice from any stretch also holds while the weights move from one to the next.
+        pooled = [np.concatenate(each) for each in zip(*(stretch.choices for stretch in stretches), strict=True)]
+        if (high := _upper_bound(pooled, period)) < BELOW_ONE or phase.is_exact:
+            return as_worst_case(low, max(low, high), "bounds" if phase.is_exact else "estimate")
+    if low < BELOW_ONE and needs_upper_bound:
+        floors = (np.array([each.min(axis=0) for each in stretch.choices]) for stretch in stretches)
+        if all(map(worst_case.always_contracts, floors)):
+            return Result(f"{round_bound(low, math.floor)} ≤ r < 1", True, low, 1.0, "estimate")
+    if phase.edges_repeat:
+        return as_worst_case(low, math.inf, "bounds" if phase.sample is None else "estimate")
+    # A few random edges show a divergence, but may happen to leave the workers apart.
+    no_bound = undefined("no bound on the worst case was found, since its edges do not repeat")
+    return as_worst_case(low, math.inf, "estimate") if low > AT_MOST_ONE else no_bound
+
+
+def _play(phase: "LedPhase") -> float:
+    if len(phase.period) > LONGEST_PLAYED:
+        return 0.0
+    choices = [_distinct_matrices(matrices)[0][:1024] for matrices in phase.choices]
+    return greedy_rate([choices[k] for k in phase.period], starts=2 if len(phase.period) < 64 else 1)
+
+
+def _upper_bound(samples: Sequence[np.ndarray], period: Sequence[int]) -> float:
+    """A sample soon has every pair of rows. It comes close to all whole matrices only if those are few."""
+    choices, counts = zip(*map(_distinct_matrices, samples), strict=True)
+    high = worst_case.pairwise_bound(choices, period)
+    is_complete = all(len(each) == 1 or each.min() >= FEWEST_REPEATS for each in counts)
+    if is_complete or samples[0].shape[1] <= MOST_ENUMERATED:
+        return min(high, worst_case.listed_upper_bound(choices, period))
+    return high
 
 
 def _distinct_matrices(matrices: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """Return the different matrices of a sample, and how often each came up."""
-    _, first, counts = np.unique(_fingerprints(matrices.reshape(len(matrices), -1)), True, return_counts=True)
+    rows = matrices.reshape(len(matrices), -1)
+    fingerprints = (rows @ np.random.default_rng(0).random(rows.shape[1])).round(9)  # which ignore rounding
+    _, first, counts = np.unique(fingerprints, True, return_counts=True)
     return matrices[first], counts
-
-
-def _fingerprints(rows: np.ndarray) -> np.ndarray:
-    """Return one number for each row (..., m), which is the same for rows that differ only by rounding."""
-    weights = np.random.default_rng(0).random(rows.shape[-1:])
-    return (rows @ weights).round(9)
-
-
-def _has_every_pair_of_rows(matrices: np.ndarray) -> bool:
-    """Return whether the pairs of rows in a sample came up so often that no other is to be expected."""
-    rows = _fingerprints(matrices)
-    pairs = (rows[:, i] + 1j * rows[:, j] for i in range(rows.shape[1]) for j in range(i))
-    return len(matrices) == 1 or all(np.unique(each, return_counts=True)[1].min() >= FEWEST_REPEATS for each in pairs)
-
-
-def _some_losses_diverge(sample: np.ndarray) -> bool:
-    """Return whether an adversary who picks among the matrices of one window of a sample drives the workers apart."""
-    windows = (window for window in np.array_split(sample, BATCHES) if window.min() < 0)
-    return any(greedy_rate([window], starts=2) > AT_MOST_ONE for window in windows)

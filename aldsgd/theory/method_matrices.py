@@ -1,7 +1,8 @@
 """Read the matrices of a synchronous method off the code that trains, over a whole run. Every verdict starts here."""
 
 import hashlib
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
 
@@ -14,12 +15,13 @@ from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.checks import check_step
 from aldsgd.method.contact import arcs_of, groups_of
 from aldsgd.method.step import Step
+from aldsgd.support.progress import with_progress
 from aldsgd.theory.behaviour import Behaviour, observe
 from aldsgd.theory.led_matrices import LedPhase, collect_matrices
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.running_step import Draw, RunningStep
 from aldsgd.theory.sequence import sequence_of_phase
-from aldsgd.theory.timeline import Phase, Timeline, read_timeline
+from aldsgd.theory.timeline import FREE_STEPS, Phase, Timeline, read_timeline
 from aldsgd.tracking.users_modules import of_the_user
 
 #: So many first steps are watched, without and with a state. A state may act only once in a while.
@@ -32,11 +34,13 @@ MOST_WATCHED_ENTRIES = 2**22
 _SIZE_OF_A_RUN = 1024
 
 
+@dataclass(eq=False)
 class Reading:
     """A method over the steps 0 to ``steps`` - 1, at a constant learning rate."""
 
-    def __init__(self, method: Algorithm, lr: float, steps: int) -> None:
-        self.method, self.lr, self.steps = method, lr, steps
+    method: Algorithm
+    lr: float
+    steps: int
 
     def step(self, t: int) -> Step:
         """Return the exchanges of step t. Raises ConfigError if training would reject them."""
@@ -115,7 +119,7 @@ class Reading:
         """Whether the losses, or other scores of the workers, take part in the method's averaging."""
         if self.method.asynchronous:
             return False
-        if any(isinstance(inner, ALDSGD) for inner in nested(self.method)):
+        if self.aldsgd is not None:
             return True
         return any(step.losses for step in self.declared.kinds) or self.behaviour.reacts_to_losses
 
@@ -142,7 +146,24 @@ class Reading:
     @cached_property
     def led_phases(self) -> list[LedPhase] | str:
         """The matrices that random losses give in each phase, or the reason why there are none."""
-        return self.behaviour.obstacle or collect_matrices(self.runner(), self.timeline)
+        totals = {t: sum(values) for t, values in reversed(self.coefficients.items())}
+        extremes = [choose(totals, key=totals.__getitem__) for choose in (min, max) if totals]
+        return self.behaviour.obstacle or collect_matrices(self.runner(), self.timeline, extremes)
+
+    @cached_property
+    def aldsgd(self) -> ALDSGD | None:
+        """The method itself or one inside it, if that is AL-DSGD or a variant."""
+        return next((inner for inner in nested(self.method) if isinstance(inner, ALDSGD)), None)
+
+    @cached_property
+    def coefficients(self) -> dict[int, Sequence[float]]:
+        """Step -> c1, c2, p1 and p2 of ``aldsgd``, for the steps in which they may differ. A long run is sampled."""
+        if (method := self.aldsgd) is None:
+            return {}
+        times = [*range(min(self.steps, FREE_STEPS)), *range(self.steps - 1, FREE_STEPS - 1, -self.steps // 4096)[::-1]]
+        times = list(filter(method.leads, times)) if method.may_depend_on_step() else []
+        with of_the_user(f"the coefficients of {type(method).__name__} fail"):
+            return {t: tuple(method.coefficients_at(t)) for t in with_progress(times or [0], "Reading coefficients")}
 
     def declared_groups(self, phase: Phase) -> Groups:
         """Return the groups of workers between which the steps of a phase send messages."""

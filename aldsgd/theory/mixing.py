@@ -166,15 +166,10 @@ class GossipStep:
         active = rng.random((count, len(self.probabilities))) < self.probabilities
         return Outcomes(np.full(count, 1 / count), active, *self._leaders(active, rng.random((count, self.n))))
 
-    def outcomes_for(self, losses: np.ndarray) -> Outcomes:
-        """List the outcome of every set of active edges for fixed losses (n,)."""
-        probability, active = map(np.array, zip(*self.edge_sets(), strict=True))
-        return Outcomes(probability, active, *self._leaders(active, np.tile(losses, (len(active), 1))))
-
-    def outcome(self, active: Sequence[bool], losses: np.ndarray) -> Outcomes:
-        """Return the one outcome of these active matchings and these losses (n,)."""
-        edges = np.array([active], dtype=bool)
-        return Outcomes(np.ones(1), edges, *self._leaders(edges, losses[None]))
+    def outcomes_for(self, active: Sequence[bool], losses: np.ndarray) -> Outcomes:
+        """Return the outcomes of these active matchings for each row of the losses (D, n)."""
+        edges = np.tile(np.array(active, dtype=bool), (len(losses), 1))
+        return Outcomes(np.full(len(losses), 1 / len(losses)), edges, *self._leaders(edges, losses))
 
     def _leaders(self, active: np.ndarray, losses: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """The lowest-loss and highest-degree leaders (D, n) for active matchings (D, matchings) and losses (D, n)."""

@@ -1,32 +1,37 @@
 """Judge the groups and the rate of each phase of a run, and join the phases' results into those of the whole run."""
 
 import math
-from collections.abc import Sequence
-from itertools import pairwise
+from collections.abc import Iterator, Sequence
+from itertools import cycle, islice, pairwise
 from typing import NamedTuple
 
 import numpy as np
 
 from aldsgd.graphs.groups import Groups, find_groups
+from aldsgd.theory.adversary import can_grow
 from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
 from aldsgd.theory.intervals import BATCHES
 from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.samples import stationary_rate, weakens, window_rate
 from aldsgd.theory.spectra import groups_of_matrices
-from aldsgd.theory.timeline import long_run, name_steps
+from aldsgd.theory.timeline import BRIEF, long_run, name_steps
 from aldsgd.theory.verdicts import TOO_FEW_STEPS, Result, as_rate, format_number, undefined
 
-#: A phase that may multiply the consensus distance by more than this is not made up for by a later one.
-LARGEST_GROWTH = 1e6
+#: Steps that may multiply the consensus distance by more than this are not made up for by later ones.
+LARGEST_GROWTH = 1e3
 
 
 class PhaseResult(NamedTuple):
-    """The groups that these steps form, whether that connects the workers, and their contraction rate there."""
+    """The groups that these steps form, whether that connects the workers, and their contraction rate there.
+
+    ``matrices`` has the possible matrices (D, n, n) of each step of a period, or of a sample.
+    """
 
     steps: range | None
     groups: Groups
     connected: Result
     rate: Result
+    matrices: Sequence[np.ndarray] = ()
 
 
 def check_connectivity(groups: Groups, names: Sequence[str], sample: MixingSequence | None = None) -> Result:
@@ -114,14 +119,17 @@ def join_phases(phases: Sequence[PhaseResult]) -> tuple[Result, Result, Result]:
     The last phase decides, unless the other phases put its result in doubt.
     """
     last = long_run(phases)
+    connected, rate = last.connected, last.rate
+    if rate.holds and can_grow([step for phase in phases for step in _first_steps(phase)], LARGEST_GROWTH):
+        rate = undefined(f"{rate.value} in the long run, but some steps may drive the workers far apart")
     if last.steps is None:
-        return last.connected, last.rate, undefined("the matrices belong to no run")
+        return connected, rate, undefined("the matrices belong to no run")
     if len(phases) == 1:
-        return last.connected, last.rate, Result("one phase", True, 1)
+        return connected, rate, Result("one phase", True, 1)
     timed = [(phase.steps, phase) for phase in phases if phase.steps is not None]
     lines = (f"{name_steps(steps)}: {_summarise(phase)}" for steps, phase in timed)
     listing = Result("; ".join(lines), False, len(phases))
-    connected, rate = in_steps(last.connected, last.steps), in_steps(last.rate, last.steps)
+    connected, rate = in_steps(connected, last.steps), in_steps(rate, last.steps) if rate is last.rate else rate
     others = [(steps, phase) for steps, phase in timed if phase is not last]
 
     contacts = [steps for steps, phase in others if phase.connected.holds]
@@ -138,6 +146,12 @@ def join_phases(phases: Sequence[PhaseResult]) -> tuple[Result, Result, Result]:
             reason = f"{name_steps(last.steps)} contract, but {name_steps(steps)} may drive the workers far apart"
             return connected, undefined(reason), listing
     return connected, rate, listing
+
+
+def _first_steps(phase: PhaseResult) -> Iterator[np.ndarray]:
+    """Two periods hold every stretch of a periodic phase, and a brief phase is played in full."""
+    length = max(2 * len(phase.matrices), BRIEF)
+    return islice(cycle(phase.matrices), length if phase.steps is None else min(length, len(phase.steps)))
 
 
 def _connect_together(phases: Sequence[Groups]) -> bool:

@@ -20,6 +20,9 @@ from aldsgd.theory.timeline import name_steps
 _SHORTEST_SPLIT, _LONG_SPLIT = 8, 32
 #: Steps without a period must form their groups this many times before anything is concluded from them.
 _FEWEST_BLOCKS = 3
+#: A recording of this many steps is long enough to count as a sample.
+_SAMPLED_STEPS = 1024
+_NO_PERIOD = "No period was found, so the results describe {}."
 
 
 class MixingSequence(NamedTuple):
@@ -86,20 +89,14 @@ class Recording:
     def __init__(self, matrices: Iterable[np.ndarray], *, decimals: int = 12) -> None:
         self.distinct: list[np.ndarray] = []
         self.ids: list[int] = []
-        self._decimals = decimals
-        self._known: dict[bytes, int] = {}
+        places: dict[bytes, int] = {}
         for matrix in matrices:
-            self.append(matrix)
+            self.ids.append(places.setdefault(digest(matrix, decimals), len(places)))
+            if len(places) > len(self.distinct):
+                self.distinct.append(matrix)
 
     def __len__(self) -> int:
         return len(self.ids)
-
-    def append(self, matrix: np.ndarray) -> None:
-        key = digest(matrix, self._decimals)
-        if key not in self._known:
-            self._known[key] = len(self.distinct)
-            self.distinct.append(matrix)
-        self.ids.append(self._known[key])
 
     def excerpt(self, steps: range, *notes: str, **flags: Any) -> MixingSequence:
         """Return these steps as the sequence to check. ``flags`` are further attributes of it."""
@@ -134,17 +131,6 @@ class Recording:
                 start, used = step + 1, np.eye(len(used), dtype=bool)
         return blocks
 
-    def movement_by_quarter(self, steps: range) -> list[float]:
-        """Return how far the matrices in each quarter of the steps are from the identity, in total."""
-        identity = np.eye(len(self.distinct[0]))
-        movement = [float(np.abs(matrix - identity).sum()) for matrix in self.distinct]
-        return [sum(movement[self.ids[step]] for step in quarter) for quarter in _quarters(steps)]
-
-
-def _quarters(steps: range) -> list[range]:
-    ends = np.cumsum([0, *map(len, np.array_split(steps, 4))])
-    return [steps[start:end] for start, end in pairwise(ends)]
-
 
 def _late_split(recording: Recording, blocks: list[range]) -> range | None:
     """Return the last steps, if they keep workers apart for much longer than any earlier steps did."""
@@ -156,7 +142,9 @@ def _late_split(recording: Recording, blocks: list[range]) -> range | None:
 
 
 def _fades(recording: Recording) -> bool:
-    movement = recording.movement_by_quarter(range(len(recording)))
+    """Return whether the matrices come closer to the identity from each quarter of the steps to the next."""
+    distances = np.array([np.abs(matrix - np.eye(len(matrix))).sum() for matrix in recording.distinct])
+    movement = [quarter.sum() for quarter in np.array_split(distances[recording.ids], 4)]
     shrinks = all(earlier > later for earlier, later in pairwise(movement))
     return len(recording) >= 2 * _SHORTEST_SPLIT and shrinks and movement[0] > 1.5 * movement[-1]
 
@@ -188,25 +176,18 @@ def judge_list(recording: Recording) -> MixingSequence:
     return recording.excerpt(everything, note)
 
 
-def judge_long_read(recording: Recording) -> MixingSequence:
-    """Choose the period of an endless schedule, or else take its second half as a sample of a random one."""
-    if periodic := _find_period(recording):
-        return recording.excerpt(*periodic)
-    steps = range(len(recording) // 2, len(recording))
-    note = f"No period was found, so the results describe {name_steps(steps)}."
-    sample = recording.excerpt(steps, is_sample=True)
-    if drifts(sample.matrices):
-        return sample._replace(notes=(f"{note} Their weights change over time.",), drifts=True)
-    return sample._replace(notes=(note,), is_independent=looks_independent(sample.matrices))
-
-
-def judge_short_read(recording: Recording) -> MixingSequence:
-    """Choose the steps of an endless schedule of which few were read."""
-    everything, blocks = range(len(recording)), recording.blocks()
+def judge_probe(recording: Recording) -> MixingSequence:
+    """Choose the steps that describe an endless schedule, of which the recording is the beginning."""
+    everything, blocks, is_long = range(len(recording)), recording.blocks(), len(recording) >= _SAMPLED_STEPS
     groups, periodic = recording.groups(everything), _find_period(recording)
     may_connect_later = not groups.connected and len(recording) < _SHORTEST_SPLIT
-    if periodic and recording.groups(periodic[0]) == groups and not may_connect_later:
+    if periodic and (is_long or recording.groups(periodic[0]) == groups and not may_connect_later):
         return recording.excerpt(*periodic)
+    if is_long:  # the second half is a sample of a random schedule
+        steps = everything[len(recording) // 2 :]
+        sample = recording.excerpt(steps, _NO_PERIOD.format(name_steps(steps)), is_sample=True)
+        changes = drifts(sample.matrices)
+        return sample._replace(drifts=changes, is_independent=not changes and looks_independent(sample.matrices))
     if rest := _late_split(recording, blocks):
         note = f"The warm-up, {name_steps(range(rest.start))}, does not recur in later steps, and is left out."
         return recording.excerpt(rest, note, is_sample=True, is_short=True, is_after_split=True)
@@ -214,8 +195,7 @@ def judge_short_read(recording: Recording) -> MixingSequence:
         note = f"The reading ended after {amount(len(recording), 'step')}, which is too early to see the long run."
         return recording.excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
     fades = _fades(recording)
-    note = f"No period was found, so the results describe {name_steps(everything)}."
-    note += " The weights shrink over these steps." if fades else ""
+    note = _NO_PERIOD.format(name_steps(everything)) + " The weights shrink over these steps." * fades
     return recording.excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
 
 

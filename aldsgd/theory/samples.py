@@ -31,6 +31,7 @@ def choose_windows(steps: range, rhythm: int, most: int) -> tuple[list[int], int
     rhythm = rhythm if 0 < 2 * rhythm <= room else 1
     length = min(WINDOW * rhythm, room - room % (2 * rhythm)) or 1
     starts = np.linspace(0, max(len(steps) - length, 0) // rhythm, BATCHES).astype(int) * rhythm
+    starts[1] = min(length, starts[1])  # most schedules change fastest at first, and a report trains those steps
     return [t for start in starts.tolist() for t in steps[start : start + length]], rhythm
 
 

@@ -4,9 +4,8 @@ W[i, j] is the weight that worker i gives to the model of worker j, so a step is
 """
 
 import os
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from itertools import count, islice
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -16,7 +15,8 @@ from aldsgd.files.stored_arrays import to_numpy
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.recordings import MixingSequence, Recording, digest, judge_list, judge_long_read, judge_short_read
+from aldsgd.support.progress import with_progress
+from aldsgd.theory.recordings import MixingSequence, Recording, digest, judge_list, judge_probe
 from aldsgd.theory.samples import by_position, choose_windows, drifts, looks_independent, looks_shuffled
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import Phase, Timeline, read_timeline
@@ -26,8 +26,6 @@ MOST_WORKERS = 1024
 LARGEST_WEIGHT = 1e3
 #: The limit on the length of a sequence. ``MOST_ENTRIES`` limits the entries of all its matrices.
 MOST_STEPS = 8192
-#: A recording of this many steps is long enough to count as a sample, and so many are taken from an iterator.
-SAMPLED_STEPS = 1024
 #: A sample must have this many steps with an exchange to show that workers stay apart, or to be tested.
 _FEWEST_EXCHANGES = 128
 #: A sample is completed by so many steps of kinds that it lacks, and by as many of the steps that were not read.
@@ -73,23 +71,21 @@ def _check_length(steps: int, workers: int) -> None:
 
 def as_phases(source: Any, steps: int, period: int | None = None) -> list[MixingSequence]:
     """Convert what ``as_sequence`` takes, or a function of the step, which is read for a run of so many steps."""
-    if not callable(source):
-        return [as_sequence(source, period)]
-    if period is None:
+    if callable(source) and period is None:
         with suppress(IndexError):  # the function looks its steps up in a list
             return _read_function(source, steps)
-    return [as_sequence(_call_for_each_step(source), period)]
+    return [as_sequence(_list_steps(source, period) if callable(source) else source, period)]
 
 
 def as_sequence(source: Any, period: int | None = None) -> MixingSequence:
-    """Convert a matrix, a three-dimensional array, a file, a list of these, an iterator, or a probe's result."""
-    if isinstance(source, Iterator):
-        return _read_iterator(source, period)
+    """Convert a matrix, a three-dimensional array, a file, a list of these, or a probe's result."""
     sequence = _convert_list(source.matrices if isinstance(source, ProbeResult) else source)
     if period is not None:
         return _first_period(sequence, period)
     if isinstance(source, ProbeResult):
-        return _judge_recording(Recording(sequence.matrices, decimals=_PROBED_DECIMALS), "--steps probes more of them.")
+        sequence = judge_probe(Recording(sequence.matrices, decimals=_PROBED_DECIMALS))
+        advice = "--steps probes more of them." if sequence.is_sample else "--period sets another."
+        return sequence._replace(notes=(f"{sequence.notes[0]} {advice}",))
     return sequence._replace(may_be_recording=True)
 
 
@@ -130,10 +126,13 @@ def _first_period(sequence: MixingSequence, period: int) -> MixingSequence:
     return sequence._replace(matrices=matrices[:period])
 
 
-def _call_for_each_step(function: Callable[[int], Any]) -> Iterator[Any]:
-    yield function(0)
+def _list_steps(function: Callable[[int], Any], period: int | None) -> list[np.ndarray]:
+    matrices = [_valid_step(function(0), 0, "the sequence")]
     with suppress(IndexError):  # the function looks its steps up in a list
-        yield from map(function, count(1))
+        for t in range(1, period or MOST_STEPS + 1):
+            _check_length(period or t, len(matrices[0]))
+            matrices.append(_valid_step(function(t), t, "the sequence"))
+    return matrices
 
 
 def _stack(values: Any, name: str) -> np.ndarray:
@@ -147,14 +146,8 @@ def _stack(values: Any, name: str) -> np.ndarray:
     elif isinstance(values, np.ndarray) and values.shape[0] == values.shape[1] != values.shape[2]:
         raise ConfigError(f"{name} has the shape {values.shape}: put the steps first, as in (steps, n, n)")
     _check_length(len(values), len(values[0]))
-    return np.array(list(_validated(values, name)))
-
-
-def _validated(steps: Iterable[Any], name: str) -> Iterator[np.ndarray]:
-    workers = 0
-    for t, values in enumerate(steps):
-        yield (matrix := _valid_step(values, t, name, workers))
-        workers = len(matrix)
+    workers = len(_valid_step(values[0], 0, name))
+    return np.array([_valid_step(step, t, name, workers) for t, step in enumerate(values)])
 
 
 def _valid_step(values: Any, t: int, name: str, workers: int = 0) -> np.ndarray:
@@ -222,28 +215,6 @@ def _concatenate(sources: Sequence[Any]) -> MixingSequence:
     return MixingSequence(_stack(matrices, "the sequence"), names, tuple(notes))
 
 
-def _read_iterator(steps: Iterator[Any], period: int | None) -> MixingSequence:
-    """Read one period, or else the first steps, of a schedule that may be endless."""
-    matrices = _validated(steps, "the sequence")
-    first = next(matrices, None)
-    if first is None:
-        raise ConfigError("the sequence holds no matrix")
-    _check_length(period or 1, len(first))
-    wanted = period or min(SAMPLED_STEPS, most_steps(len(first)))
-    read = [first, *islice(matrices, wanted - 1)]
-    if period is not None or len(read) < wanted:  # a list that has ended
-        return MixingSequence(np.array(read), may_be_recording=period is None)
-    return _judge_recording(Recording(read), "--period sets a period.")
-
-
-def _judge_recording(recording: Recording, advice: str) -> MixingSequence:
-    """Choose the steps of a recording, with a note on them. ``advice`` ends the note on a sample."""
-    sequence = judge_long_read(recording) if len(recording) >= SAMPLED_STEPS else judge_short_read(recording)
-    return sequence._replace(
-        notes=(f"{sequence.notes[0]} {advice if sequence.is_sample else '--period sets another.'}",)
-    )
-
-
 def _read_function(function: Callable[[int], Any], steps: int) -> list[MixingSequence]:
     workers = len(_valid_step(function(0), 0, "the sequence"))
     last: list[np.ndarray] = []
@@ -284,7 +255,7 @@ def sample_phase(timeline: Timeline, phase: Phase, matrix_at: Callable[[int], np
     """Return windows of consecutive steps from all over a phase, with what they show about it."""
     workers = len(matrix_at(phase.steps[0]))
     times, rhythm = choose_windows(phase.steps, phase.rhythm, most_steps(workers))
-    matrices = np.array([matrix_at(t) for t in times])
+    matrices = np.array([matrix_at(t) for t in with_progress(times, "Sampling the run")])
     sample = MixingSequence(matrices, notes=timeline.notes, is_sample=True, rhythm=rhythm, steps=phase.steps)
     if missed := timeline.missed_times(phase.steps, times, min(_MOST_MISSED, most_steps(workers) // 2)):
         sample = sample._replace(missed=np.array([matrix_at(t) for t in missed]))

@@ -18,7 +18,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.step import Exchange, Gossip
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.theory.built_methods import GivenMatrices
+from aldsgd.theory.built_methods import dpsgd_with
 from aldsgd.theory.check_options import MOST_LED_WORKERS
 from aldsgd.theory.checked_method import CheckedMethod
 from aldsgd.theory.contraction import Contraction
@@ -41,11 +41,7 @@ class Setting(CheckedMethod):
 
     @cached_property
     def _named_base(self) -> Algorithm:
-        return super()._named_base if self.matrix is None else GivenMatrices(self.schedule)
-
-    @property
-    def _steps_to_read(self) -> int:
-        return self.steps if self.matrix is None else 2 * len(self.matrices)
+        return super()._named_base if self.matrix is None else dpsgd_with(self.schedule)
 
     @property
     def led_phases(self) -> "list[LedPhase]":
@@ -193,7 +189,7 @@ class Setting(CheckedMethod):
     def intended_graphs(self) -> tuple[Topology, ...]:
         """The graphs whose edges the matrices are meant to use; empty if only the matrices are known."""
         if self.has_modelled_base:
-            return self.load_graphs(self.workers)
+            return self._given_graphs
         if self.matrix is not None and (self.graphs or 1) > len(self.matrices):
             raise ConfigError("a matrix W belongs to one graph: leave out --graphs")
         if self.graph is None or self.named_schedule is not None:

@@ -35,7 +35,7 @@ _LEGEND = (
 )
 _ESTIMATE_NOTE = (
     "Values marked (estimate) come from a sample. A range for such a rate is its 99 % interval, or its spread over the "
-    "run if the weights keep changing."
+    "run if the weights keep changing. The worst case is then that of the worst weights."
 )
 _UNKNOWN_NOTE = 'For the worst case, "unknown" means that the bounds found do not show whether r is below 1.'
 
@@ -58,23 +58,13 @@ def heading(setting: Setting) -> str:
 def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Row]]:
     """Return the rows under their headings. Those about the method that was named come first."""
     base = () if setting.obstacle else _BASE_ROWS
-    keys: dict[str, tuple[str, ...]]
-    first = ("connected",) if checks["steady"].holds is not False else ("steady", "connected")
+    first = ("connected", "consensus") if checks["steady"].holds is not False else ("steady", "connected", "consensus")
+    keys = {heading(setting): (*first, *base)}
     if setting.has_leaders:
-        own = (*first, "consensus", *LEADER_ROWS, "method_bound")
-        keys = {heading(setting): own, "Its base algorithm": base}
-    else:
-        keys = {heading(setting): (*first, "consensus", *base)}
-    return {
-        title: [_row(setting, checks, key) for key in section if not _is_left_out(key, checks[key])]
-        for title, section in keys.items()
-        if section
-    }
-
-
-def _is_left_out(key: str, check: Check) -> bool:
-    """The ranges of alpha and omega are no assumptions, so those that were not searched need no row."""
-    return key.endswith("_range") and check.method == "none"
+        keys = {heading(setting): (*first, *LEADER_ROWS, "method_bound"), "Its base algorithm": base}
+    # The ranges of alpha and omega are no assumptions, so those that were not searched need no row.
+    shown = {key for key, check in checks.items() if not (key.endswith("_range") and check.method == "none")}
+    return {title: [_row(setting, checks, k) for k in part if k in shown] for title, part in keys.items() if part}
 
 
 def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:

@@ -11,6 +11,8 @@ from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 
+from aldsgd.support.progress import with_progress
+
 #: At least so many steps are read, so that a short run shows its period too.
 LEAST_STEPS = 4096
 #: A phase with fewer steps, such as one final all-reduce, has no long run of its own.
@@ -134,7 +136,7 @@ class _Reader:
         self._work = 0
 
     def read(self, steps: int, budget: int) -> None:
-        for t in range(len(self.ids), max(steps, LEAST_STEPS)):
+        for t in with_progress(range(len(self.ids), max(steps, LEAST_STEPS)), "Reading the run"):
             if t >= LEAST_STEPS // 4 and self._work + NEW_KIND * len(self.kinds) > budget:
                 return
             try:

@@ -8,47 +8,43 @@ gives a tighter upper bound for D-PSGD, but needs a semidefinite solver and much
 import contextlib
 import math
 from collections.abc import Sequence
+from itertools import cycle, islice
 
 import numpy as np
 from scipy.optimize import minimize
 
 from aldsgd.theory.adversary import greedy_rate
 from aldsgd.theory.intervals import merge_fixed_steps
-from aldsgd.theory.leaders import mean_square_radius, operator
 from aldsgd.theory.mixing import GossipStep, can_list_outcomes, distinct
 from aldsgd.theory.orders import Leading
+from aldsgd.theory.phase_rows import only_averages
 from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 
 #: Matrices that the search for a norm may examine in total, which limits its time to about a second.
 NORM_SEARCH_BUDGET = 100_000
 SMOOTHING_POWER = 200
+#: The adversary plays so many steps with random edges.
+RANDOM_STEPS = 256
 #: The limit on the multiplications of ``pairwise_bound``.
 PAIRWISE_BUDGET = 2e9
 
 
 def lower_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
-    """The largest rate among the strategies that were tried; 0 if the problem is too large to try any."""
+    """The rate of greedy play. The adversary cannot choose MATCHA's edges, so it plays on a sample of them."""
     steps, n, rng = distinct(schedule), schedule[0].n, np.random.default_rng(0)
     listed = can_list_outcomes(schedule)
     if any(step.is_random for step in steps):
-        # The adversary cannot choose MATCHA's edges, so it keeps one order of the losses throughout.
-        return max(_fixed_order_rate(schedule, leading, rng.permutation(n)) for _ in range(24)) if listed else 0.0
+        played, count = [], min(2**16 // n**2, 128)
+        for step in islice(cycle(schedule), RANDOM_STEPS):
+            outcomes = step.outcomes_for(step.sample(1, rng).active[0], rng.random((count, n)))
+            played.append(leading.mixing_matrices(step, outcomes))
+        return greedy_rate(played, rounds=2, starts=2)
     count = min(max(2**20 // (n * n * len(steps)), 2), 1024)
     matrices = {
         step: leading.mixing_matrices(step, step.all_outcomes() if listed else step.sample(count, rng))
         for step in steps
     }
     return greedy_rate([matrices[step] for step in schedule], starts=8 if n * len(schedule) <= 128 else 1)
-
-
-def _fixed_order_rate(schedule: Sequence[GossipStep], leading: Leading, losses: np.ndarray) -> float:
-    """The exact rate, averaged over the random edges, when the order of the losses never changes."""
-    operators = {}
-    for step in distinct(schedule):
-        outcomes = step.outcomes_for(losses)
-        parts = disagreement_part(leading.mixing_matrices(step, outcomes))
-        operators[step] = operator(np.tensordot(outcomes.probability[:, None, None] * parts, parts, (0, 0)))
-    return mean_square_radius([operators[step] for step in schedule])
 
 
 def upper_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
@@ -145,17 +141,11 @@ def _largest_growth(
     return float(probability @ largest), float(probability @ smoothed), gradient
 
 
-def always_contracts(schedule: Sequence[GossipStep], leading: Leading) -> bool:
-    """Whether nonnegative weights guarantee consensus for any leaders (see ``adversary.guaranteed_rate``).
+def always_contracts(floors: np.ndarray) -> bool:
+    """Whether consensus is certain if the steps of a period are at least ``floors`` (T, n, n), entry by entry.
 
-    Every mixing matrix is then at least a positive multiple of W, entry by entry. If each W is symmetric with a
-    positive diagonal and their edges connect all workers, a long enough product has only positive entries.
+    If these are nonnegative, have a positive diagonal and connect all workers, a long enough product has only positive
+    entries, whoever leads (see ``adversary.guaranteed_rate``).
     """
-    gossip = [step.gossip for step in distinct(schedule)]
-    return (
-        leading.weights[0] > 0
-        and min(*leading.weights, *leading.force) >= 0
-        and sum(leading.force) < 1
-        and all(w.min() >= 0 and w.diagonal().min() > 1e-9 and np.allclose(w, w.T) for w in gossip)
-        and groups_of_matrices(gossip).connected
-    )
+    floors = np.where(np.abs(floors) > 1e-9, floors, 0.0)
+    return only_averages(floors) and groups_of_matrices(floors).connected

@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 
 import figures
 from aldsgd.plots.sheets import restyled
-from aldsgd.support.errors import join_first
+from aldsgd.support.errors import amount, join_first
 from aldsgd.support.outputs import write_named, write_output
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import to_latex
@@ -35,6 +35,8 @@ THEOREM = (
     "The assumptions are those of the standard proofs for decentralized SGD. The authors of this checker have not seen "
     "the paper's own theorem for AL-DSGD."
 )
+#: The text width of LaTeX's class article, in inches. Conference styles have more.
+ARTICLE_WIDTH = 4.77
 _OPTION = r"(?<![^ (])--[a-z]"
 
 
@@ -144,7 +146,7 @@ def _as_latex(table: Mapping[str, Sequence[Row]], details: str) -> str:
             note = f". {consequence}" if consequence.startswith(EXPECTED) else ""
             lines.append({"Assumption": assumption, "Holds": verdict, "Value": value + note})
     whole = Table.of(THEOREM, lines, title="Assumptions of the convergence theory")._replace(notes=details)
-    return to_latex(whole, "assumptions") + "\n"
+    return to_latex(whole, "assumptions", page_width=ARTICLE_WIDTH) + "\n"
 
 
 def _as_data_url(figure: Figure) -> str:
@@ -179,6 +181,7 @@ def _training_pictures(
         f"mini-batches of {short_training.BATCH}, on {shards}. Each worker started from a different model. This is "
         "one seed."
     )
+    text += " The verdict on consensus is about the mixing alone, and each gradient step adds to the distance."
     if steps < short_training.STEPS:
         text += f" Training diverged: in the next step, the consensus distance exceeded {short_training.DIVERGED:g}."
     if not steps:
@@ -218,9 +221,13 @@ def _is_predictable(setting: Setting, checks: Mapping[str, Check]) -> bool:
 
 
 def _compare(measured: np.ndarray, predicted: np.ndarray | None) -> str:
-    if measured.max() <= ROUNDING:
+    is_zero = measured <= ROUNDING
+    if is_zero.all():
         return f"It is zero up to rounding, and is drawn at {ROUNDING:g}."
-    if predicted is None:
-        return ""
-    ratio = np.median(np.maximum(measured, ROUNDING) / np.maximum(predicted, ROUNDING))
-    return f"The median ratio of the measured to the predicted value is {ratio:.2g}."
+    sentences = [f"It is zero in {amount(is_zero.sum(), 'step')}, which the logarithmic axis leaves out."] * bool(
+        is_zero.any()
+    )
+    if predicted is not None:
+        ratio = np.median(measured[~is_zero] / np.maximum(predicted[~is_zero], ROUNDING))
+        sentences.append(f"The median ratio of the measured to the predicted value is {ratio:.2g}.")
+    return " ".join(sentences)

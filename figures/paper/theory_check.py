@@ -5,20 +5,36 @@ from matplotlib.figure import Figure
 
 from figures import style
 
-#: Smaller values are the rounding errors of float64, and are drawn at this height.
+#: Smaller values are the rounding errors of float64. They are left out, or drawn at this height if all are.
 ROUNDING = 1e-12
 
 
 def plot_against_prediction(measured: np.ndarray, predicted: np.ndarray | None, *, label: str, first: int) -> Figure:
     """Draw both curves on a logarithmic axis. Their first values belong to the step ``first``."""
+    is_zero = measured.max(initial=0) <= ROUNDING
+
+    def visible(values: np.ndarray) -> np.ndarray:
+        return np.maximum(values, ROUNDING) if is_zero else np.where(values > ROUNDING, values, np.nan)
+
     with style.sheet():
         figure = Figure(figsize=(4.2, 2.7), layout="constrained")
         axes, steps = figure.subplots(), first + np.arange(len(measured))
-        axes.plot(steps, np.maximum(measured, ROUNDING), color="#0072B2", linewidth=1.0, label="measured")
+        # Without markers, a value between two zeros would not show.
+        marker = "." if (measured <= ROUNDING).any() and not is_zero else ""
+        axes.plot(steps, visible(measured), color="#0072B2", linewidth=1.0, marker=marker, ms=2.5, label="measured")
         if predicted is not None:
-            axes.plot(steps, np.maximum(predicted, ROUNDING), "--", color="#D55E00", linewidth=1.0, label="predicted")
+            axes.plot(
+                steps,
+                visible(predicted),
+                "--",
+                color="#D55E00",
+                linewidth=1.0,
+                marker=marker,
+                ms=2.5,
+                label="predicted",
+            )
         axes.set(xlabel="step", ylabel=label, yscale="log")
-        if measured.max(initial=0) <= ROUNDING:
+        if is_zero:
             axes.set_ylim(ROUNDING / 10, 1)
         figure.legend(loc="outside upper center", ncols=2)
     return figure

@@ -1,8 +1,10 @@
 """No verdict, rate or bound of the checker is contradicted by the steps that training takes."""
 
+import itertools
 import re
 import zlib
 from dataclasses import replace
+from functools import reduce
 
 import numpy as np
 import pytest
@@ -10,10 +12,13 @@ import torch
 from aldsgd.baselines.discovery import METHODS
 
 from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, Exchange, Gossip, Pairs, Step
-from aldsgd.graphs import ring
+from aldsgd.graphs import paper_graph, ring, schedules
+from aldsgd.graphs.links import Arcs
+from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.step import Given
-from aldsgd.theory import led_matrices, timeline
+from aldsgd.theory import led_matrices, short_training, timeline
 from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.description import describe
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.setting import Setting
 from aldsgd.training.settings import Settings
@@ -221,3 +226,212 @@ def test_a_variant_that_changes_late_does_what_the_checker_says(name):
     build, *expected = VARIANTS[name]
     checks = compare(Setting(method=build(), **CONSTANTS), build())
     assert [checks[key].holds for key in ("consensus", "mean_preserved", "method_bound")] == expected
+
+
+class Relaxed(Wrapper):
+    own, moves = {"y": "row"}, True
+
+    def update(self, step, state, gradients, local):
+        local(gradients)
+        state.y.copy_(state.x)
+        yield from step.after
+        state.x.lerp_(state.y, 0.5)
+
+
+class Soft(ALDSGD):
+    def loss_leader(self, table):
+        return (-table.losses / 0.1).softmax(dim=1)
+
+
+class Smoothed(Decaying):
+    own, scores = {"smooth": "number"}, "smooth"
+
+    def update(self, step, state, gradients, local):
+        state.smooth[:, 0].lerp_(state.losses, 0.1)
+        yield from super().update(step, state, gradients, local)
+
+
+def on_matrices(matrices):
+    """Return D-PSGD in which each worker receives the models to which it gives a weight."""
+    arcs = ([[(j, i)] for i, j in np.argwhere(matrix).tolist() if i != j] for matrix in matrices)
+    exchanges = [Exchange(Arcs(rounds), Given(matrix)) for rounds, matrix in zip(arcs, matrices, strict=True)]
+    return DPSGD(schedules.in_turn("given", WORKERS, exchanges))
+
+
+EYE, CENTRE = np.eye(WORKERS), np.eye(WORKERS) - 1 / WORKERS
+ORDERS = [np.array(order) / WORKERS for order in itertools.permutations(range(WORKERS))]
+ONE_WAY = [EYE + np.diag([0.5, 0.25, 0.5, 0.75]) @ (np.roll(EYE, hop, 1) - EYE) for hop in (1, 2, 1)]
+TWO_WAY = [EYE - ring(WORKERS).matching_laplacians[k] * weight for k, weight in ((0, 0.3), (1, 0.45))]
+#: Name -> the method that trains, the period of its edges, and the options of the check unless it gets that method.
+SUBJECTS = {
+    "directed": (lambda: DPSGD(schedules.one_peer(4)), 2, {"graph": "one_peer", "workers": 4}),
+    "leaders, directed": (lambda: ALDSGD(DPSGD(schedules.one_peer(4))), 2, {}),
+    "given": (lambda: on_matrices(TWO_WAY), 2, {"matrix": TWO_WAY, "graph": "complete"}),
+    "given, directed": (lambda: on_matrices(ONE_WAY), 3, {"matrix": ONE_WAY}),
+    "leaders, given": (lambda: ALDSGD(on_matrices(TWO_WAY)), 2, {"matrix": TWO_WAY, "w_n": 0.3}),
+    "leaders, given, directed": (lambda: ALDSGD(on_matrices(ONE_WAY)), 3, {"matrix": ONE_WAY, "w_n": 0.3}),
+    "leaders": (lambda: ALDSGD(DPSGD(ring(4))), 1, {}),
+    "own update": (lambda: Relaxed(DPSGD(ring(4))), 1, {}),
+    "leaders, own update": (lambda: ALDSGD(Relaxed(DPSGD(ring(4)))), 1, {}),
+    "fading": (lambda: Decaying(DPSGD(ring(4))), 1, {"method": Decaying, "graph": ring(4)}),
+    "fading, directed": (lambda: Decaying(DPSGD(schedules.one_peer(4))), 2, {}),
+    "fading, soft": (lambda: Soft(DPSGD(ring(4)), share=lambda t: 0.98**t), 1, {}),
+    "fading, with a memory": (lambda: Smoothed(DPSGD(ring(4))), 1, {}),
+    "rising, then fading": (lambda: ALDSGD(DPSGD(ring(4)), share=lambda t: min(t / 300, 0.99 ** (t - 300))), 1, {}),
+}
+
+
+def real_steps(method, times, losses=ORDERS):
+    """Return what each step makes of the identity for each vector of losses, (times, losses, n, n)."""
+    x = torch.eye(WORKERS, dtype=torch.float64)
+    stepper = BareStepper(method, x, Settings(lr=LR, weight_decay=0.0))
+
+    def matrix(t, losses):
+        x.copy_(torch.eye(WORKERS))
+        for name in method.state:
+            getattr(stepper.state, name).zero_()
+        stepper(t, torch.tensor(losses), torch.zeros_like(x))
+        return x.numpy().copy()
+
+    return np.array([[matrix(t, each) for each in losses] for t in times])
+
+
+def radius(factors):
+    return np.abs(np.linalg.eigvals(reduce(np.matmul, factors[::-1]))).max() ** (1 / len(factors))
+
+
+def mean_square_rate(steps):
+    return radius([np.mean([np.kron(part, part) for part in CENTRE @ step], axis=0) for step in steps])
+
+
+def check_range(check, rate_at):
+    """Each end contracts, and a slightly larger value does not, unless the search ended there."""
+    assert max(rate_at(check.low + 0.01), rate_at(check.high)) < 1
+    assert "tested" in check.value or rate_at(1.01 * check.high) > 1
+
+
+def measure_base(checks, method, period, alpha):
+    """Return the number of each row on W."""
+    W = real_steps(method, range(period), ORDERS[:1])[:, 0]
+
+    def factor(tau):
+        blocks = (W[np.arange(k * tau, (k + 1) * tau) % period][::-1] for k in range(period))
+        return max(np.linalg.norm(CENTRE @ reduce(np.matmul, block), 2) ** 2 for block in blocks)
+
+    rate = radius(CENTRE @ W) ** 2
+    tau = next(tau for tau in itertools.count(1) if factor(tau) < 1 - 1e-9)
+    check_range(checks["base_alpha_range"], lambda other: radius(CENTRE @ (EYE + (W - EYE) * other / alpha)))
+    if checks["bound"].holds:
+        compare_with_bound(checks["bound"], method)
+    roots = {k: factor(k) ** 0.5 for k in range(tau, 40) if factor(k) < 1 - 1e-9}
+    drift = min(2 * (k - 1) + k * root / (1 - root) for k, root in roots.items())  # A of THEORY.md
+    return {
+        "w_symmetric": np.abs(W - W.mT).max(),
+        "w_rows": np.abs(W.sum(axis=2) - 1).max(),
+        "w_columns": np.abs(W.sum(axis=1) - 1).max(),
+        "w_nonnegative": W.min(),
+        "rho": factor(1),
+        "base_rate": rate,
+        "spectral_gap": 1 - rate**0.5,
+        "exact_consensus": next((k for k in range(1, 8) if factor(k) < ROUNDING), None),
+        "tau": tau,
+        "tau_factor": factor(tau),
+        "step_size": 1 / max(1, 4 * drift),
+    }
+
+
+def measure_leaders(checks, setting, method, period, alpha):
+    """Return the numbers of the rows on C at the start, in the middle and at the end of the run."""
+    rng = np.random.default_rng(0)
+    losses = rng.random((256, WORKERS)) if method.has_own_leaders else ORDERS
+    starts = (0, 300, STEPS - period) if method.tells_time else (0,)
+    stretches = [real_steps(method, range(start, start + period), losses) for start in starts]
+    rates = list(map(mean_square_rate, stretches))
+    picks = rng.integers(len(losses), size=(max(period, 2), 20_000))
+    played = max(radius([CENTRE @ steps[t % period, k] for t, k in enumerate(picks)]) ** 2 for steps in stretches)
+    worst, rate = checks["worst_rate"], checks["random_rate"]
+    # Random play stays below the upper bound, and comes close to the lower one.
+    assert max(rates) - 0.1 <= worst.low <= played + 0.1 and played <= worst.high + 1e-9
+    if rate.method == "none":
+        assert checks["consensus"].holds and played <= checks["consensus"].high
+    elif method.tells_time:
+        assert min(rates) - 0.2 < rate.low <= min(rates) + 0.01 and max(rates) - 0.01 <= rate.high < max(rates) + 0.2
+    if checks["alpha_range"].method != "none":
+        W = real_steps(method.core, range(period), ORDERS[:1])[:, 0]
+
+        def rate_with(core, **coefficients):
+            return mean_square_rate(real_steps(ALDSGD(core, **coefficients), range(period)))
+
+        check_range(checks["alpha_range"], lambda a: rate_with(on_matrices(EYE + (W - EYE) * a / alpha)))
+        shares = {"c1": 0.38 / 0.64, "c2": 0.26 / 0.64, "p1": 0, "p2": 0}
+        check_range(checks["weight_range"], lambda w: rate_with(method.core, **{k: w * v for k, v in shares.items()}))
+
+    c1, c2, p1, p2 = np.array([method.coefficients_at(t) for t in range(STEPS)]).T
+    printed = re.findall(r"= ([\d.e-]+)(?: to ([\d.]+))?", describe(setting)[2])
+    for (low, high), values in zip(printed, (c1, c2, p1, p2, 1 - (1 - c1 - c2) * (1 - p1 - p2)), strict=True):
+        assert (float(low), float(high or low)) == pytest.approx((values.min(), values.max()), abs=1e-3)
+    steps = stretches[0]
+    if method.tells_time:  # one draw for each step of the run
+        steps = np.concatenate([real_steps(method, [t], rng.random((1, WORKERS))) for t in range(STEPS)])
+    columns = np.sqrt(np.square(steps.sum(axis=2) - 1).mean())
+    found = {"mixing_rows": np.abs(steps.sum(axis=3) - 1).max(), "mixing_columns": columns, "mean_preserved": columns}
+    return found | ({} if method.tells_time else dict.fromkeys(("random_rate", "consensus"), rates[0]))
+
+
+@pytest.mark.parametrize("name", SUBJECTS)
+def test_every_printed_number_is_that_of_the_real_steps(name):
+    build, period, options = SUBJECTS[name]
+    setting, method = Setting(**options or {"method": build()}, **CONSTANTS), build()
+    checks, has_leaders = check_assumptions(setting), isinstance(method, ALDSGD)
+    base = method.core if has_leaders else method
+    (alpha,) = getattr(base, "alphas", None) or [1.0]  # without an edge weight, alpha is a factor on the weights
+    assert setting.alphas == getattr(base, "alphas", [])
+    real = measure_base(checks, base, period, alpha)
+    compared = {"base_alpha_range", "bound"}
+    if has_leaders:
+        real |= measure_leaders(checks, setting, method, period, alpha)
+        compared |= {"alpha_range", "weight_range", "worst_rate", "random_rate", "consensus"}
+    else:
+        real |= {
+            "consensus": real["base_rate"],
+            "mean_preserved": real["w_columns"],
+            "method_bound": checks["bound"].low,
+        }
+    weights = np.abs(real_steps(method, range(period))).sum(axis=(0, 1))
+    edges = [edge for graph in setting.intended_graphs for edge in graph.edges]
+    real["edges_used"] = sum(not (weights + weights.T)[edge] for edge in edges)
+    real["connected"] = real["steady"] = int(np.linalg.matrix_power(weights, WORKERS).all())
+    printed = {key: check for key, check in checks.items() if not np.isnan(check.low)}
+    assert printed.keys() <= real.keys() | compared
+    for key in printed.keys() & real.keys():
+        tolerance = 0.1 * real[key] + 1e-6 if printed[key].method == "estimate" else 1e-6
+        assert (printed[key].low, printed[key].high) == pytest.approx((real[key],) * 2, abs=tolerance), key
+    assert checks["consensus"].holds
+    compare_without_gradients(checks, method)
+
+
+def pulling(pull, core=None):
+    return ALDSGD(core or DPSGD(ring(4)), p1=pull, p2=0.3)
+
+
+#: Name -> a method that drives the workers apart in the first steps, although its long run or random losses may not.
+OVERSHOOTING = {
+    "fades slowly": lambda: Soft(DPSGD(paper_graph("100")), p1=lambda t: 1.5 * 0.5 ** (t / 1e9), p2=1.5),
+    "fades at once": lambda: pulling(lambda t: 0.2 + 9 * 0.9**t),
+    "at first": lambda: pulling(lambda t: 4 if t < 20 else 0.2),
+    "in turns": lambda: pulling(lambda t: 4 if t % 100 < 10 else 0.2),
+    "between two windows": lambda: pulling(lambda t: 0.2 * 0.999**t + 2.5 * (160 <= t < 180)),
+    "on MATCHA": lambda: pulling(1.0, MATCHA(ring(12), seed=0)),
+    "without leaders": lambda: changing(
+        DPSGD,
+        [t for t in range(4096) if t % 100 < 10],
+        lambda step, _: Step(after=replace(step.after[0], rule=Gossip(1.0))),
+    ),
+}
+
+
+@pytest.mark.parametrize("name", OVERSHOOTING)
+def test_no_yes_stands_above_a_figure_in_which_the_workers_drift_apart(name):
+    distance = short_training.train_briefly(OVERSHOOTING[name](), 0.4).measured.distance
+    assert distance.max() > 100 * distance[0]
+    assert not check_assumptions(method=OVERSHOOTING[name](), steps=4096)["consensus"].holds

@@ -2,6 +2,7 @@
 
 import hashlib
 import pickle
+import re
 import shlex
 import shutil
 import subprocess
@@ -23,6 +24,7 @@ from experiments.check_assumptions import main
 from experiments.cli import checker_origin, checker_report
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_report import without_advice
+from figures.paper.theory_check import plot_against_prediction
 
 
 @pytest.fixture(autouse=True)
@@ -67,6 +69,13 @@ def test_the_page_and_the_latex_table_have_the_rows_of_the_terminal(tmp_path, ca
         document = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{check}\end{document}"
         (tmp_path / "paper.tex").write_text(document)
         subprocess.run(["pdflatex", "-halt-on-error", "paper"], cwd=tmp_path, capture_output=True, check=True)
+        assert not re.search(r"Overfull|too large", (tmp_path / "paper.log").read_text(errors="replace"))
+
+
+def test_steps_without_drift_do_not_stretch_the_axis():
+    drift = np.array([1e-17, 0.0, 0.01, 0.1, 0.02])
+    (axes,) = plot_against_prediction(drift, drift, label="drift", first=1).axes
+    assert 1e-3 < axes.get_ylim()[0] < 0.01 and "zero in 2 steps" in checker_report._compare(drift, drift)
 
 
 @pytest.mark.long

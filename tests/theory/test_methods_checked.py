@@ -3,6 +3,7 @@
 import csv
 import io
 import re
+import sys
 
 import numpy as np
 import pytest
@@ -13,10 +14,11 @@ from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError
 from aldsgd.al_dsgd import Averaging
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.method.step import Gossip
+from aldsgd.support import progress
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.contraction import Contraction
-from aldsgd.theory.description import as_columns, describe
+from aldsgd.theory.description import as_columns, describe, method_title
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.sequence import ProbeResult
@@ -204,7 +206,7 @@ class CountingInState(ALDSGD):
         (lambda: Counting(DPSGD(ring(4))), "its attribute calls"),
         (lambda: CountingInState(DPSGD(ring(4))), "memory that changes its weights"),
         (lambda: Clipped(DPSGD(ring(4))), "not linear"),
-        (lambda: ALDSGD(DPSGD(ring(4)), judge="average", selection="soft"), "depend on earlier steps"),
+        (lambda: ALDSGD(DPSGD(ring(4)), judge="average", selection="soft", p1=3.0), "depend on earlier steps"),
     ],
 )
 def test_a_method_without_fixed_matrices_is_unknown_and_its_base_is_not(method, reason):
@@ -287,7 +289,10 @@ class Halving(ALDSGD):
     "flags, expected",
     [
         (f"{__name__}:Halving --half-life 10 --period 2", "half_life=10.0; period=2"),
-        (f"{__name__}:Halving --core authors --first-matching 1", "core=dpsgd_released; first_matching=1"),
+        (
+            f"{__name__}:Halving --core authors --first-matching 1",
+            "half_life=200.0; core=dpsgd_released; first_matching=1",
+        ),
         ("local_sgd --tau 4 --inner matcha --budget 0.7", "inner=matcha; tau=4; budget=0.7"),
         ("local_sgd --method-option tau=4", "tau=4"),
     ],
@@ -295,6 +300,31 @@ class Halving(ALDSGD):
 def test_the_options_of_a_method_are_spelled_as_in_a_run(flags, expected, capsys):
     main(arguments=f"--graph ring --workers 4 --steps 100 --format csv --method {flags}".split())
     assert next(csv.DictReader(io.StringIO(capsys.readouterr().out)))["method_options"] == expected
+
+
+def test_the_description_has_the_values_that_train():
+    method = Halving(DPSGD(ring(4)), c1=lambda t: 0.525 * min(1, t / 4))
+    method.p1 = 0.0
+    setting = Setting(method=method, steps=40)
+    assert method_title(setting) == "Halving with half_life = 200.0" and as_columns(setting)["w_n"] == "0 to 0.525"
+    assert "w_N = 0 to 0.525, w_τ = 0.1, λ_N = 0, λ_τ = 0.2 over the run" in describe(setting)[2]
+    assert describe(setting)[2].endswith("ω = 0.28 to 0.7")
+
+
+def test_a_changed_attribute_gives_the_checks_of_a_new_method():
+    method = ALDSGD(DPSGD(ring(4)))
+    method.step(0)
+    method.p1 = 0.0
+    new = ALDSGD(DPSGD(ring(4)), p1=0.0)
+    assert repr(check_assumptions(method=method, steps=40)) == repr(check_assumptions(method=new, steps=40))
+
+
+def test_a_terminal_shows_the_progress_of_a_slow_check(monkeypatch, capsys):
+    monkeypatch.setattr(progress, "DELAY", 0)
+    for is_terminal in (False, True):
+        monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)  # noqa: B023
+        check_assumptions(graph="ring", workers=4, steps=40, leaders=False)
+        assert ("Reading the run" in capsys.readouterr().err) == is_terminal
 
 
 def test_no_bound_has_a_value_without_the_constants_of_a_problem(capsys):

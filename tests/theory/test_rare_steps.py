@@ -18,7 +18,7 @@ CONSTANTS = {"smoothness": 1, "sigma": 0, "zeta": 1, "gap": 0, "lr": 0.001}
 EYE, MEAN = np.eye(4), np.full((4, 4), 0.25)
 DRAWS = np.random.default_rng(0).integers(21, size=10_000)
 #: More events than a run can have phases. All lie between the windows of a sample of 10,000 steps.
-RARE = {t for t in (200 + 6 * k * k for k in range(40)) if t % 1410 > 130}
+RARE = {t for t in (300 + 6 * k * k for k in range(40)) if t % 1410 > 130}
 
 
 @pytest.fixture(autouse=True)

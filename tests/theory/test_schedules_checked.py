@@ -13,10 +13,12 @@ import pytest
 import torch
 from scipy import sparse
 
+from aldsgd import ConfigError
 from aldsgd.graphs import paper_graph, ring, schedules
 from aldsgd.theory import leader_rows
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices as matrices_in_training
+from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import period_contraction
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
@@ -122,7 +124,6 @@ def reusing_one_array(t, buffer=np.zeros((8, 8))):  # noqa: B008
         tuple(map(sparse.csr_array, HYPERCUBE)),
         reusing_one_array,
         HYPERCUBE.__getitem__,
-        itertools.cycle(HYPERCUBE),
     ],
 )
 def test_every_source_gives_the_same_sequence(source):
@@ -133,7 +134,7 @@ def test_a_warm_up_does_not_hide_a_disconnection():
     def at(t):
         return HYPERCUBE[t % (3 if t < 50 else 2)]
 
-    setting = Setting(matrix=map(at, itertools.count()))
+    setting = Setting(matrix=ProbeResult(np.array([at(t) for t in range(1024)])))
     assert setting.groups.members == [[0, 1, 2, 3], [4, 5, 6, 7]] and "Earlier steps differ" in setting.notes[0]
     connected = check_assumptions(matrix=at, steps=2000, leaders=False)["connected"]
     assert connected.holds is False and connected.value.endswith("in steps 50 to 1999")
@@ -300,9 +301,15 @@ def test_a_function_of_the_step_is_judged_over_the_whole_run(at, holds, text):
     assert rate.holds is holds and text in rate.value
 
 
-def test_an_iterator_whose_weights_change_gets_no_rate():
-    rate = check_assumptions(matrix=map(fading, itertools.count()))["base_rate"]
+def test_a_probe_whose_weights_change_gets_no_rate():
+    rate = check_assumptions(matrix=ProbeResult(np.array([fading(t**0.5) for t in range(1024)])))["base_rate"]
     assert rate.holds is None and "changes over time" in rate.value
+
+
+def test_a_function_with_its_period_is_a_list_and_an_iterator_is_rejected():
+    assert np.array_equal(Setting(matrix=reusing_one_array, period=3).matrices, HYPERCUBE)
+    with pytest.raises(ConfigError, match="the matrix W"):
+        check_assumptions(matrix=itertools.cycle(HYPERCUBE))
 
 
 @pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])

@@ -127,7 +127,7 @@ def test_a_matrix_of_ones_own():
     assert led_rate(dpsgd_schedule(graph, matrix=w), CORE) == pytest.approx(0.64)
     both = dpsgd_schedule(graph, matrix=w) + dpsgd_schedule(complete(5), matrix=np.full((5, 5), 0.2))
     assert led_rate(both, CORE) == pytest.approx(0, abs=1e-7)
-    for matrix, message in ((np.eye(4), "for 5 workers"), (np.full((5, 5), 0.2), "no edge joins")):
+    for matrix, message in ((np.eye(4), r"shape \(5, 5\)"), (np.full((5, 5), 0.2), "no edge joins")):
         with pytest.raises(ConfigError, match=message):
             dpsgd_schedule(graph, matrix=matrix)
     with pytest.raises(ConfigError, match=r"dpsgd_schedule\(graph, matrix=W\)"):

@@ -176,7 +176,7 @@ def test_edges_that_a_method_uses_outside_its_graph_are_named():
 def test_leaders_that_decay_are_judged_while_they_act(half_life):
     checks = check_assumptions(method=ALDSGD(DPSGD(ring(4)), share=lambda t: 0.5 ** (t / half_life)), steps=4096)
     assert checks["consensus"].holds and checks["mean_preserved"].holds is False
-    assert checks["worst_rate"].holds is None and "only for steps that repeat" in checks["worst_rate"].value
+    assert checks["worst_rate"].holds is None and 0.5 < checks["worst_rate"].low < 0.61  # that of step 0
 
 
 @pytest.mark.parametrize("beta, tau", [(0.43, 16), (1.4, 1), (1.7, 2)])
@@ -216,6 +216,12 @@ def test_a_memory_that_only_picks_leaders_gets_the_verdict_of_the_worst_case(opt
 def test_such_a_memory_gets_the_closed_form_of_its_base(core):
     setting = Setting(method=Smoothed(core()), steps=4096)
     assert setting.has_closed_form and check_assumptions(setting)["consensus"].holds
+
+
+@pytest.mark.parametrize("core", [lambda: DPSGD(ring(5)), lambda: MATCHA(ring(5), budget=0.9)])
+def test_such_a_memory_gets_a_verdict_with_a_schedule_and_weighted_leaders_too(core):
+    method = Smoothed(core(), selection="soft", share=lambda t: 0.99**t)
+    assert check_assumptions(method=method, steps=300)["consensus"].holds
 
 
 @pytest.mark.filterwarnings("ignore:.*is more than 1")
