@@ -146,6 +146,17 @@ def _leads_by_seed(root: Path, *, last_epoch: int) -> str:
     return listed(f"{ours[seed] - baseline[seed]:+z.2f}" for seed in sorted(ours))
 
 
+def _lags(root: Path, *, name: str) -> str:
+    """Return the averaged model minus the worst worker, in points, at each drop of the learning rate and at the end."""
+
+    def lag(epoch: int, run: Run) -> float:
+        row = run.curve.set_index("epoch").loc[epoch]
+        return 100 * (row["averaged_accuracy"] - row["worst_accuracy"])
+
+    runs = FullSizeRuns.load(root)
+    return listed(f"{runs.mean(name, partial(lag, epoch)):.1f}" for epoch in (100, 150, 200))
+
+
 def _leaders_verdict(root: Path) -> str:
     return further_seeds.answer(further_seeds.LEADERS_QUESTION, MainSeeds.load(root)).outcome
 
@@ -160,6 +171,8 @@ def _describe_main_seeds(root: Path) -> str:
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "seeds of the main result": _describe_main_seeds,
     "verdict on the leaders": _leaders_verdict,
+    "lag of AL-DSGD": partial(_lags, name="al_dsgd"),
+    "lag of the control": partial(_lags, name="control"),
     "leads": partial(_leads_by_seed, last_epoch=200),
     "early leads": partial(_leads_by_seed, last_epoch=100),
     "gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="mean"),
