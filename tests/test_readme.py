@@ -7,7 +7,6 @@ import runpy
 import sys
 from contextlib import redirect_stdout
 from functools import cache
-from pathlib import Path
 from unittest.mock import patch
 
 import numpy as np
@@ -25,15 +24,9 @@ from baselines.dpsgd import DPSGD
 from experiments.report.named import Numbers
 from experiments.running.options import TIMEOUT
 from experiments.studies.common.leader_studies import FAMILIES
+from tests.helpers.listings import PAGES, ROOT, listing
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 
-ROOT = Path(__file__).parents[1]
-WRITTEN = (
-    ROOT / "README.md",
-    ROOT / "CONTRIBUTING.md",
-    *sorted((ROOT / "docs").glob("*.md")),
-)
-PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 #: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
 FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
 #: The rules on the range of gains also name the reported range and a tolerance.
@@ -42,15 +35,6 @@ FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point", "6.7 po
 FIXED_BY_RULE |= {"2 s", "20 s"}
 #: The tolerance of the check of an engine, and the load below which a GPU is idle.
 FIXED_BY_RULE |= {"0.1 %", "25 %"}
-
-
-def listing(name: str) -> str:
-    """A script of docs/examples, or a listing of the README or of a page of docs/."""
-    if (script := ROOT / "docs" / "examples" / f"{name}.py").is_file():
-        return script.read_text(encoding="utf-8")
-    found = [re.search(rf"<!-- listing: {name} -->\n```python\n(.*?)```", page, re.DOTALL) for page in PAGES.values()]
-    (match,) = filter(None, found)
-    return match.group(1)
 
 
 def run(name: str, scope: dict | None = None) -> dict:

@@ -28,8 +28,8 @@ from baselines.discovery import entry_of_class
 from experiments import run
 from experiments.running.configuration import RunConfig
 from tests.helpers.calling import call
+from tests.helpers.listings import listing
 from tests.helpers.made_up_runs import write_run
-from tests.test_readme import listing
 
 ROOT = Path(__file__).parents[2]
 SMALL = dict(graph=ring(4), epochs=1, tuning_seeds=[7], seeds=[0, 1])

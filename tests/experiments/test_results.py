@@ -7,7 +7,7 @@ import pytest
 from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from experiments.study.listed import listed_results, results_of
-from tests.experiments.test_tables import network_row, record
+from tests.helpers.recorded_tables import network_row, record
 
 T2 = 4.302652729749462  # the 97.5 % point of Student's t with 2 degrees of freedom
 WORST = {"D-PSGD": {0: 0.5, 1: 0.6, 2: 0.7, 3: 0.1}, "MATCHA": {2: 0.73, 1: 0.62, 0: 0.51}}

@@ -19,7 +19,7 @@ from aldsgd.tuning import training
 from experiments import run
 from experiments.cli import tuned_comparison
 from tests.helpers.calling import call
-from tests.test_readme import listing
+from tests.helpers.listings import listing
 
 SMALL = dict(graph=ring(4), epochs=1, lr=[0.1, 0.4], tuning_seeds=[7], seeds=[0])
 CELL = """

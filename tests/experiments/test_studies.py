@@ -14,9 +14,9 @@ from aldsgd.support import commands, console
 from experiments.all import select_commands
 from experiments.study.catalogue import load_study
 from figures import all as all_figures
-from tests.experiments.test_tables import network_row
+from tests.helpers.listings import listing
+from tests.helpers.recorded_tables import network_row
 from tests.helpers.studies import run_study, script_modules
-from tests.test_readme import listing
 
 ROOT = Path(__file__).resolve().parents[2]
 CONFIGURATIONS = '''"""Does D-PSGD reach a higher accuracy with a larger learning rate?

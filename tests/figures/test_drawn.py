@@ -19,7 +19,7 @@ from baselines.discovery import VARIANTS
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures import common, quickstart, style
-from tests.experiments.test_tables import METHODS, ROOT, learning_curves, network_row, record
+from tests.helpers.recorded_tables import METHODS, ROOT, learning_curves, network_row, record
 
 
 def run_python(*arguments, hash_seed):

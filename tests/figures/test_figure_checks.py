@@ -20,7 +20,7 @@ from figures import compare, style
 from figures.all import SEARCHES, draw, wanted_figures
 from figures.paper.common import CONTROL_COLOR
 from figures.theory import common as theory_common
-from tests.experiments.test_tables import network_row, record
+from tests.helpers.recorded_tables import network_row, record
 
 pytestmark = pytest.mark.long
 

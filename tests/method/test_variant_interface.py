@@ -16,8 +16,8 @@ from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.training.row_check import check_rows_are_independent
 from tests.helpers import reference
+from tests.helpers.listings import listing
 from tests.helpers.stepping import take
-from tests.test_readme import listing
 
 GRAPH = paper_graph(53.8)
 LOSSES = np.random.default_rng(0).random(8)

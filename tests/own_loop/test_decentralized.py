@@ -20,9 +20,9 @@ from baselines.related.easgd import EASGD
 from baselines.related.quasi_global import QuasiGlobal
 from baselines.related.wasgd import WASGD
 from tests.helpers import launched, warm
+from tests.helpers.listings import listing
 from tests.helpers.own_loop import CASES
 from tests.helpers.processes import ROOT, launch
-from tests.test_readme import listing
 
 pytestmark = pytest.mark.long
 

@@ -18,7 +18,7 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.own_loop.frameworks import ToldOptimizer, check_processes, go_on, keep
 from aldsgd.support.errors import ConfigError
 from tests.helpers.launched import launch
-from tests.test_readme import listing
+from tests.helpers.listings import listing
 
 SHARED = """
 import aldsgd

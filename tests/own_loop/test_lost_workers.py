@@ -21,8 +21,8 @@ from baselines.related.gradient_tracking import GradientTracking
 from baselines.related.quasi_global import QuasiGlobal
 from experiments.tools.lost_workers import CSV, at_random, summary, table
 from tests.helpers import warm
+from tests.helpers.listings import listing
 from tests.helpers.processes import ROOT
-from tests.test_readme import listing
 
 #: Rank 1 kills itself once; the others then take their time until another is there.
 KILLED = """

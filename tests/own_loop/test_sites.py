@@ -17,7 +17,7 @@ from aldsgd.files.tables import Table
 from aldsgd.graphs import line
 from baselines.related.gradient_tracking import GradientTracking
 from tests.helpers import launched
-from tests.test_readme import listing
+from tests.helpers.listings import listing
 
 CLASSES = ("home", "icu", "ward")
 

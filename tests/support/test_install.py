@@ -26,12 +26,12 @@ from aldsgd.support.commands import registry
 from aldsgd.support.console import listed as shown
 from tests.helpers import warm
 from tests.helpers.clone import ROOT, fresh_clone
+from tests.helpers.listings import listing
+from tests.helpers.packaging import source_files
+from tests.helpers.page_commands import README, check_output, lines_to_run, recorded_rows, table_rows
 from tests.helpers.pages import commands_of
 from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
-from tests.support.test_packaging import source_files
-from tests.test_page_commands import README, check_output, lines_to_run, recorded_rows, table_rows
-from tests.test_readme import listing
 
 pytestmark = pytest.mark.long
 
@@ -265,6 +265,13 @@ comparison.save("mine")
     assert done.returncode == 0 and "| AL-DSGD" in done.stdout and (project / "mine.pdf").exists(), done.stderr
 
 
+def test_the_main_experiment_trains_and_draws_beside_the_users_packages(site, tmp_path):
+    project, options = write_project(tmp_path), ("--preset", "smoke", "--seeds", "0", "--results", "mine")
+    done = called(f"{site}{os.pathsep}{project}", project, console_of(site), "main_result", *options)
+    assert done.returncode == 0 and "AL-DSGD" in done.stdout, done.stderr
+    assert (project / "mine" / "main_result_smoke.pdf").is_file()
+
+
 @pytest.mark.parametrize("beside_users_packages", [False, True])
 def test_pickles_and_checkpoints_from_before_the_move_open(beside_users_packages, site, tmp_path):
     project = write_project(tmp_path) if beside_users_packages else tmp_path
@@ -313,7 +320,7 @@ def test_an_installation_brings_what_its_modules_import():
 
 def test_every_command_is_listed():
     assert all(name in shown() for name in registry())
-    assert all(len(line) <= 100 for line in shown().splitlines())
+    assert all(len(line) <= 100 for line in shown().splitlines()) and len(shown().splitlines()) <= 70
 
 
 def test_libraries_may_lie_in_any_folder(tmp_path):

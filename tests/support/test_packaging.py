@@ -4,13 +4,9 @@ import json
 import tomllib
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+from tests.helpers.packaging import ROOT, source_files
+
 SETUPTOOLS = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["tool"]["setuptools"]
-SOURCE_FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
-#: In a checkout this folder points to ``baselines``, which an installation puts in its place.
-CHECKOUT_ONLY = ROOT / "aldsgd" / "baselines"
-#: Generated figures, the notebook and compiler output are not installed.
-NOT_INSTALLED = (".png", ".pdf", ".svg", ".tex", ".ipynb", ".pyc", ".so", ".o")
 
 
 def folder_of(package: str) -> Path:
@@ -18,21 +14,6 @@ def folder_of(package: str) -> Path:
     mapping = SETUPTOOLS["package-dir"]
     parent = max((name for name in mapping if f"{package}.".startswith(f"{name}.")), key=len, default="")
     return ROOT.joinpath(mapping.get(parent, ""), *package.removeprefix(parent).split("."))
-
-
-def source_files() -> set[Path]:
-    """Return the files that an installation needs."""
-    return {
-        path
-        for folder in SOURCE_FOLDERS
-        for path in (ROOT / folder).rglob("*")
-        if path.is_file()
-        and not path.is_relative_to(CHECKOUT_ONLY)
-        and not any(part.startswith((".", "__pycache__")) for part in path.relative_to(ROOT).parts)
-        and path.suffix not in NOT_INSTALLED
-        and path.name != "README.md"
-        and (folder != "figures" or path.suffix not in (".md", ".csv", ".txt"))  # generated tables and captions
-    }
 
 
 def test_every_package_is_listed():

@@ -14,7 +14,7 @@ from aldsgd.workers.saved_models import load_model, load_state
 from baselines.discovery import METHODS
 from experiments.running.configuration import RunConfig
 from tests.helpers import warm
-from tests.test_readme import listing
+from tests.helpers.listings import listing
 
 ROOT = Path(__file__).parents[2]
 # A script that calls train, twice more in float64, and what each process has in the end.

@@ -16,8 +16,8 @@ from aldsgd.workers import models
 from experiments import run as run_command
 from tests.helpers.calling import call
 from tests.helpers.launched import launch
+from tests.helpers.listings import listing
 from tests.helpers.pretended_gpu import GPU
-from tests.test_readme import listing
 
 N, STEPS = 4, 5
 EDGES = [(0, 1), (1, 2), (1, 3), (2, 3)]
