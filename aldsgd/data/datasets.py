@@ -22,7 +22,6 @@ from aldsgd.data.arrays import checked_arrays, columns_of
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.origin import Origin, after
 from aldsgd.data.shards import Standardised
-from aldsgd.data.summary import summary
 from aldsgd.files.data_names import FILES, Asked, own_data
 from aldsgd.files.holdout import first_copies, held_out, turns
 from aldsgd.support.cache import cached_arrays
@@ -77,6 +76,8 @@ class Data:
     origin: Origin | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
+        from aldsgd.data.summary import summary
+
         return summary(self)
 
     @property

@@ -6,7 +6,6 @@ The plays are in the public domain; Andrej Karpathy put them together for char-r
 import hashlib
 from pathlib import Path
 
-from aldsgd.data.downloads import download_file, downloading
 from aldsgd.support.errors import ConfigError
 
 NAME = "tinyshakespeare"
@@ -19,6 +18,8 @@ def text(root: Path, download: bool) -> Path:
     there is none, or another text."""
     path = root / f"{NAME}.txt"
     if download and not path.exists():
+        from aldsgd.data.downloads import download_file, downloading
+
         with downloading(NAME, root):
             download_file([URL], path, "sha256", SHA256)
     if not path.is_file():

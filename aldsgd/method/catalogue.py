@@ -14,7 +14,6 @@ from operator import or_
 from typing import Annotated, Any, NamedTuple, get_args
 
 from aldsgd.graphs import Rotation, Topology, parse_set
-from aldsgd.method.inheritance import build_subclass, real_arguments
 from aldsgd.method.ranges import Range, range_of
 from aldsgd.method.schedule import KINDS, Schedule
 from aldsgd.support.as_python import ours
@@ -317,6 +316,8 @@ def built(
         known[name] = defaults.get(name) if value is None else value
         given |= set() if value is None else {name}
     if inherited:
+        from aldsgd.method.inheritance import build_subclass
+
         found = build_subclass(make, chosen.first(first.name, setting), known, inherited, given)
     else:
         found = make(chosen.first(first.name, setting), **known)
@@ -395,6 +396,8 @@ class Method:
 
     def real_options(self, method: Any) -> dict[str, Any]:
         """Return the ``inherited`` options of a built method, with None for one that is a function."""
+        from aldsgd.method.inheritance import real_arguments
+
         real = real_arguments(method)
         values = {name: real[argument] for name, argument in self.inherited.items() if argument in real}
         return {name: value if isinstance(value, int | float | str | tuple) else None for name, value in values.items()}

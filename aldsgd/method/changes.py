@@ -34,7 +34,8 @@ def note_assignment(method: Any, name: str, value: Any) -> None:
     """Let ``made_with`` have the value that an attribute is about to get. Raises ConfigError if it has no effect."""
     if _is_own_doing(method):
         return
-    kind, old = type(method), getattr(method, name, ...)
+    kind: type = type(method)
+    old = getattr(method, name, ...)
     if _are_equal(value, old) or (name == "n" and old is ...):
         return
     of_base = getattr(method, "base_arguments", {})

@@ -154,7 +154,8 @@ class Variants(Wrapper):
         """Add the declared numbers to the exchange that chooses the leaders, if the user's code reads their table."""
         if not (numbers := declared_numbers(self)):
             return exchange
-        is_read = "numbers" in names_read_by(type(self)) or is_edited(*_FILES) or vars(self).keys() & CHOICES
+        kind: type = type(self)
+        is_read = "numbers" in names_read_by(kind) or is_edited(*_FILES) or vars(self).keys() & CHOICES
         replies = tuple(name for name in REPLIES if name in numbers)
         return replace(exchange, numbers=numbers if is_read else (), replies=replies)
 

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import torch_seed
-from aldsgd.tracking import module_state
 
 if TYPE_CHECKING:
     from torch import Tensor
@@ -179,6 +178,8 @@ def _name_of(choice: Choice) -> str:
 
 def _check_rows_are_independent(choice: Choice, select: Callable[..., "Tensor"]) -> None:
     """Raise ConfigError if the made-up losses reach the hosted workers. It calls copies, in case the choice counts."""
+    from aldsgd.tracking import module_state
+
     results = []
     for made_up in (0.1, 10.0):
         with module_state.preserved(getattr(choice, "__self__", None)):

@@ -11,7 +11,6 @@ from typing import Any
 from aldsgd.method.leaders import CHOICES
 from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError
-from aldsgd.tracking.used_variables import used_by
 
 #: The arguments that ``ALDSGD`` reads only in its constructor, so that an attribute of the same name does nothing.
 _READ_ONCE = ("selection", "sharpness", "shift", "force_scale")
@@ -42,6 +41,8 @@ def _loaded_names(code: CodeType) -> Iterator[str]:
 @lru_cache(maxsize=64)
 def names_read_by(kind: type) -> frozenset[str]:
     """Return the attributes, of any object, that the user's part of a class and its helper functions read."""
+    from aldsgd.tracking.used_variables import used_by
+
     members = (member for base in kind.__mro__ if not ours(base) for member in vars(base).values())
     functions = (unwrap(getattr(member, "fget", None) or member) for member in (*members, *used_by(kind).code))
     return frozenset(

@@ -155,16 +155,16 @@ class FaultyNetwork:
         return found
 
 
-def report(distrust: FaultyNetwork | None, rows: list[dict], metric: str) -> dict:
+def report(faulty_network: FaultyNetwork | None, rows: list[dict], metric: str) -> dict:
     """What a record says of faults: who is faulty, how the honest workers end, and how often a faulty one led.
 
     rows: of the run, on rank 0 alone. led: share of the steps with leaders in which an honest worker followed a faulty
     one; led_near: the same among honest workers that heard one. None where nobody leads. Every process takes part.
     """
-    if distrust is None or distrust.fault is None:
+    if faulty_network is None or faulty_network.fault is None:
         return {}
-    network, faulty = distrust.network, set(distrust.fault.workers)
-    counts = torch.stack([network.gather(column.contiguous()) for column in distrust.led.T])
+    network, faulty = faulty_network.network, set(faulty_network.fault.workers)
+    counts = torch.stack([network.gather(column.contiguous()) for column in faulty_network.led.T])
     honest = [i for i in range(network.n) if i not in faulty]
     led, near, followed = counts[:, honest].sum(dim=1).tolist()
     ends = [row[f"test_{metric}"] for row in rows[-1 - network.n - network.centres :] if row["worker"] in honest]
@@ -195,7 +195,7 @@ def checked(algorithm, settings) -> tuple[Fault | None, Defence]:
     return fault, defence
 
 
-def distrusted(network, algorithm, state, settings) -> FaultyNetwork | None:
+def with_faults(network, algorithm, state, settings) -> FaultyNetwork | None:
     """The network of a run whose settings name a fault or a defence, None for all others.
 
     Raises ConfigError as ``checked``.

@@ -11,7 +11,6 @@ from functools import cache
 from pathlib import Path
 
 from aldsgd.tracking import source
-from aldsgd.tracking.syntax import row_hashes, syntax_hash
 
 CERTIFICATE = Path(__file__).with_name("certified.txt")
 #: Names a file to use instead. The test suite writes one for the working tree, so that it also runs before certifying.
@@ -81,6 +80,8 @@ def _hashes_of(name: str, content: bytes, certified: dict[str, list[str]]) -> di
     of_bytes = hashlib.sha256(content.replace(b"\r\n", b"\n")).hexdigest()[:16]
     if unchanged := {part: pair for part, pair in certified.items() if pair[1] == of_bytes and file_of(part) == name}:
         return unchanged
+    from aldsgd.tracking.syntax import row_hashes, syntax_hash
+
     if name == _CATALOGUE:
         return {f"{name}:{row}": [of_syntax, of_bytes] for row, of_syntax in row_hashes(content, name).items()}
     return {name: [syntax_hash(content), of_bytes]}

@@ -13,7 +13,6 @@ from pathlib import Path
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import source
-from aldsgd.tracking.imports import folders_with, imported_files, packages_around
 from aldsgd.tracking.used_variables import used_by
 
 
@@ -40,6 +39,8 @@ def require_inherited_source() -> None:
 
 def source_digests(objects: Iterable[object] = (), files: Iterable[Path] = ()) -> dict[str, str]:
     """Return a hash for each file of the library, of the loaded experiments, of ``files``, and that ``objects`` use."""
+    from aldsgd.tracking.imports import folders_with, imported_files, packages_around
+
     require_inherited_source()
     files = set(files)
     digests = {

@@ -1,10 +1,8 @@
 """Find the environment variables and the constants that the user's code reads. None is ever stored in clear."""
 
-import ast
 import hashlib
 import os
 import re
-import warnings
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Set
 from contextlib import suppress
@@ -19,8 +17,6 @@ from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import source
 from aldsgd.tracking.certified import METHOD_FILES, edited_paths
 from aldsgd.tracking.module_state import is_large
-from aldsgd.tracking.opened_files import command_number
-from aldsgd.tracking.syntax import parse
 from aldsgd.tracking.used_variables import Used, is_users_module, nested_code, used_by
 
 #: These variables say where a run is trained. They differ between its processes, and when it resumes in another job.
@@ -143,44 +139,3 @@ class RunConstants:
         """Return a hash that does not depend on the names of the modules, or "" if the run reads nothing."""
         constants = [(name.rpartition(".")[2], text) for name, text in self.first.items() if name not in _changing]
         return conceal([*constants, *self.variables.items()])
-
-
-class LoadedValues:
-    """The same for the modules that a command loads. A notebook may change them before it runs a command."""
-
-    def __init__(self, modules: Mapping[Path, bytes]) -> None:
-        self.trees = {str(path): tree for path, content in modules.items() if (tree := parse(content))}
-        self.bytecode: list[CodeType] = []
-        for path, tree in self.trees.items():
-            with suppress(SyntaxError), warnings.catch_warnings(action="ignore"):  # importing the file reports them
-                self.bytecode.append(compile(tree, path, "exec"))
-        self.command, self.first_variables = command_number(), variables_read(self.bytecode)
-        self.first_constants = self._constants()
-        for name, module in source.loaded_modules(self.trees).items():
-            for statement in self.trees[str(module.__file__)].body:
-                match statement:
-                    case ast.Assign(targets=[ast.Name(id=variable)], value=ast.Constant(value=value)):
-                        self.first_constants[f"{name}.{variable}"] = repr(value)
-
-    def _constants(self) -> dict[str, Any]:
-        """Describe the constants that the code itself assigns only once."""
-        nodes = (node for tree in self.trees.values() for node in ast.walk(tree))
-        targets = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store))
-        counts = Counter(getattr(node, "id", None) or getattr(node, "attr", None) for node in targets)
-        constants = constants_read(used_by(*source.loaded_modules(self.trees).values()))
-        return {name: text for name, text in constants.items() if counts[name.rpartition(".")[2]] == 1}
-
-    def stale_modules(self) -> list[str]:
-        """Return the modules that a new command must import again, because one of their variables has changed."""
-        is_new_command, self.command = self.command != command_number(), command_number()
-        is_stale = is_new_command and variables_read(self.bytecode) != self.first_variables
-        return [name for name in source.loaded_modules(self.trees) if name != "__main__"] if is_stale else []
-
-    def hash(self) -> str:
-        """Return a hash of the variables and of the changed constants, or "" if there are none."""
-        changed = {
-            name: text for name, text in self._constants().items() if text != self.first_constants.get(name, text)
-        }
-        # The code may set a variable itself, so a command's processes share the hash from its start.
-        subject = f"variables of {sorted(self.trees)} in command {command_number()}"
-        return str(source.facts.setdefault(subject, conceal(variables_read(self.bytecode)))) + conceal(changed)

@@ -24,12 +24,15 @@ SUMS = ("total", "taken", "losses", "second", "sound", "bounded")
 
 
 class Passes:
-    """Forward and backward passes of ``workers`` on their samples.
+    """The forward and backward passes of the workers on their mini-batches.
 
     Attributes:
-        data: whose training inputs mini-batches are taken of. steps: in an epoch. losses: (w,) of the last
-        mini-batches. second: (w,), of the same models on the samples that judge them. position: (1,), the next step of
-        the epoch. sound: steps of this epoch before any loss was the ``bound`` of the samples or more, or no number.
+        steps: The number of steps in an epoch.
+        position: The next step of the epoch, of shape (1,).
+        losses: The losses (w,) of the last mini-batches.
+        second: The losses (w,) of the same models on the samples by which leaders are chosen.
+        total, taken: The sum (w,) of this epoch's losses, and their number.
+        sound: The number of steps in this epoch before a loss was not finite or too large.
     """
 
     def __init__(self, workers: Workers, samples: Samples):
@@ -54,7 +57,7 @@ class Passes:
         return ready(self.samples, self.workers.dtype)
 
     def begin(self, epoch: int, position: int = 0) -> None:
-        """Begin to sum losses anew, at one of the steps of an epoch."""
+        """Begin an epoch whose first ``position`` steps are done."""
         self.workers.check_trained()
         self.workers.active_engine.begin_epoch()
         for count in (self.total, self.taken, self.sound):
@@ -107,10 +110,10 @@ class Passes:
         return self._gathered.pop(position)
 
     def gradients(self, t: int, decay: float, acting: Sequence[int] | None = None) -> None:
-        """Losses and gradients, with weight decay, of the next mini-batches; t: step of the run.
+        """Compute the losses and gradients, with weight decay, of the next mini-batches, at step t of the run.
 
-        acting: positions of the workers that take part, None for all. The loss of any other stays that of its last
-        step, and its gradient is of no meaning.
+        ``acting`` lists the positions of the active workers, or is None for all. The others keep their last loss, and
+        their gradients are meaningless.
         """
         workers = self.workers
         inputs, targets = self._take_batch()

@@ -10,7 +10,7 @@ from torch import Tensor, nn
 from aldsgd.support.errors import ConfigError, amount, package
 from aldsgd.training.resuming.final_state import FinalState
 from aldsgd.training.watching import metric_of, size
-from aldsgd.workers.saved_models import AVERAGED, in_units, save_models
+from aldsgd.workers.units import in_units
 from aldsgd.workers.virtual_workers import Workers, initial_model
 
 if TYPE_CHECKING:
@@ -192,6 +192,8 @@ class Result:
           has a ``rest``. All inputs are then standardised with ``mean`` and ``std``, and missing numbers become 0.
         - Regression: the prediction is ``output * scale[1] + scale[0]``. Only ``averaged_model()`` applies this itself.
         """
+        from aldsgd.workers.saved_models import AVERAGED, save_models
+
         hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
         states: dict[str | int, dict[str, Tensor]] = {worker: module.state_dict() for worker, module in hosted}
         about = self.about | {"workers": self.workers.n}

@@ -199,9 +199,9 @@ class Stepper(Steps):
         workers, weak = self.workers, proxy(self)  # so that a finished run frees its memory at once
         self.local = self.rule(workers.parameters, workers.hosted, again=lambda: weak.again(), unused=workers.unused)
         if settings.fault is not None or settings.defence != "none" or settings.lead_cap is not None:
-            from aldsgd.network.faulty_network import distrusted
+            from aldsgd.network.faulty_network import with_faults
 
-            self.faulty_network = distrusted(network, algorithm, self.state, settings)
+            self.faulty_network = with_faults(network, algorithm, self.state, settings)
         if network.size > 1:
             from aldsgd.training.row_check import check_rows_are_independent
 

@@ -42,7 +42,7 @@ from aldsgd.training.users_code import CodeWatch, RunConstants
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator
 from aldsgd.workers.precision import check_rounding, keep_freed_memory
-from aldsgd.workers.saved_models import describe, in_units, out_of_units
+from aldsgd.workers.units import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
 
 if TYPE_CHECKING:  # a run without checkpoints does not import their modules
@@ -332,7 +332,7 @@ class Trainer:
         self.workers.join()  # undoes ``_finish``, in case this trainer has run before
         for module in self.workers.modules:
             out_of_units(module)
-        store, self.begun, rows = None, 0, []
+        store, self.begun, rows = None, 0, list[dict]()
         if folder is not None:
             from aldsgd.training.resuming.checkpoint import Checkpoints
 

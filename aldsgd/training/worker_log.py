@@ -1,9 +1,11 @@
 """Log how much each worker leads, and the numbers that a user's method declares for it."""
 
+from types import SimpleNamespace
+
 import torch
 
 from aldsgd.method.algorithm import Algorithm, Wrapper, nested
-from aldsgd.method.iteration import Selection, State
+from aldsgd.method.iteration import Selection
 from aldsgd.method.leader_variants import Variants, declared_numbers
 from aldsgd.network.one_process import LocalNetwork
 
@@ -35,7 +37,7 @@ class WorkerLog:
         self._by_loss.index_add_(0, selection.hood.others, selection.S_N)
         self._by_degree.index_add_(0, selection.hood.others, selection.S_tau)
 
-    def values(self, state: State) -> dict[str, list[float]]:
+    def values(self, state: SimpleNamespace) -> dict[str, list[float]]:
         """Return the value of each worker in each column."""
         n, hosted = self.network.n, len(self.network.workers)
         found = {}

@@ -127,6 +127,7 @@ class Setup:
         made_with = environment(gpu, torch.get_num_threads())
         meta = {"environment": made_with, **run.meta, "csv_sha256": hashlib.sha256(run.text.encode()).hexdigest()}
         run = replace(run, config=config, meta=meta, stem=stem(config))
+        assert result.trainer is not None
         return replace(run, file=self.store.add(run)) if self.store and result.trainer.network.rank == 0 else run
 
 

@@ -1,10 +1,9 @@
-"""The local rule: how workers move along a direction. Any ``torch.optim`` optimizer and any of its schedules.
+"""The local optimizer of the workers: any ``torch.optim`` optimizer, with any of its schedulers.
 
-Each worker's optimizer does what it would do if the worker were alone (``aldsgd.workers.torch_optimizer``). Where it
-moves each number by that number's own gradient, as SGD and Adam do, all hosted workers are one parameter (w, P) of one
-optimizer: the same numbers in one operation. Where rates differ, or where only some workers act, each row is a
-parameter of an optimizer of its own, and the state of whoever does not act stays. The weight decay of SGD and Adam is
-part of the gradient, taken where the gradient is; AdamW's own is decoupled.
+Each worker's optimizer does what it would do if the worker were alone (``aldsgd.workers.torch_optimizer``). For an
+elementwise optimizer such as SGD or Adam, the models of all hosted workers are one parameter (w, P), which gives the
+same numbers in one operation. If the learning rates differ, or only some workers are active, each worker has its own
+optimizer. The weight decay of SGD and Adam is added to the gradient where that is computed; AdamW's is decoupled.
 """
 
 import math
@@ -47,23 +46,26 @@ def remembered(optimizer: optim.Optimizer, p: Tensor) -> Iterator[Tensor]:
 
 
 class LocalRule:
-    """Moves the rows of ``parameters`` (w, P) in place.
+    """The optimizer and the learning rate schedule of some workers. Calling it updates their models in place.
 
     Args:
-        parameters: (w, P), models of the hosted workers. hosted: their numbers. settings: an ``aldsgd.Settings``, of
-            which optimizer, lr, schedule and what belongs to them count. steps: steps in an epoch. shapes: of the
-            model's tensors, in the order of a row; None: a row is one tensor. again: gives the gradients of the same
-            mini-batches at the models as they are now. unused: by worker, the tensors that have no gradient, and so
-            stay where they are.
+        parameters: The models (w, P) of the hosted workers.
+        hosted: The numbers of these workers.
+        settings: An ``aldsgd.Settings``, whose optimizer, learning rate and schedule are used.
+        steps: The number of steps in an epoch.
+        shapes: The shapes of the model's tensors, in their order within a row. By default a row is one tensor.
+        again: Returns the gradients of the same mini-batches at the present models.
+        unused: For each worker, the tensors that have no gradient, and are therefore not updated.
 
     Attributes:
-        lr: the rate of the next step, a scalar, or (w,) where workers differ, which stays the same tensor, or (w, P)
-            where the tensors of a model do. decay: the weight decay that belongs to the gradient. acting: positions of
-            the workers that move in this step, None for all.
-        workers: (w,) int64, numbers of the hosted workers. own: their optimizers, or one for all.
+        lr: The learning rate of the next step. It is a number, (w,) if workers differ, or (w, P) if tensors do.
+        decay: The weight decay that is added to the gradient.
+        acting: The positions of the workers that are active in this step, or None for all.
+        workers: The numbers (w,) of the hosted workers.
+        own: The optimizer of each worker, or one for all.
 
     Raises:
-        ConfigError: an optimizer or a schedule that cannot be made, or an optimizer that cannot step.
+        ConfigError: The optimizer or the schedule cannot be built, or cannot take a step.
     """
 
     acting: Sequence[int] | None = None
@@ -95,7 +97,7 @@ class LocalRule:
             self.whole = settings.optimizer == "muon" or users and not self._elementwise()
             # On a GPU torch may write into the gradient, which can be what a method remembers.
             self.writes = self.whole or on_gpu and (users or settings.nesterov)
-            self._build(apart=self.whole or self.rates is not None)
+            self._build(per_worker=self.whole or self.rates is not None)
             own = [group["weight_decay"] for group in self._groups() if "weight_decay" in group]
             if users and own and (any(own) or "weight_decay" in settings.left_to_optimizer):
                 self.decay = 0.0  # it says by itself how much it decays
@@ -134,9 +136,9 @@ class LocalRule:
         with warnings.catch_warnings(action="ignore"):
             return OwnOptimizer(optimizer, tensors, self.scheduler(optimizer))
 
-    def _build(self, apart: bool) -> None:
-        self.apart, self.built = apart, self.built + 1
-        self.rows = list(self.parameters) if apart else [self.parameters]
+    def _build(self, per_worker: bool) -> None:
+        self.per_worker, self.built = per_worker, self.built + 1
+        self.rows = list(self.parameters) if per_worker else [self.parameters]
         rates = self.rates or [self.first_rate] * len(self.rows)
         self.own = [self._optimizer(row, rate) for row, rate in zip(self.rows, rates, strict=True)]
         self._read()
@@ -172,34 +174,34 @@ class LocalRule:
         return self.built, *(options_of(own.optimizer) for own in self.own)
 
     def __call__(self, direction: Tensor) -> None:
-        """Move who acts along ``direction`` (w, P). Raises ConfigError for one of another size."""
+        """Update the active workers, with ``direction`` (w, P) as the gradient. Plain SGD is X <- X - eta G."""
         acting = self.acting
         if direction.numel() != self.parameters.numel():
             given, models = tuple(direction.shape), tuple(self.parameters.shape)
             raise ConfigError(f"a direction of shape {given} for models of shape {models}; give one row per worker")
-        if acting is not None and not self.apart:  # from now on each has its own, with the same state and rate
-            self.restore([self.saved(i) for i in range(len(self.parameters))], self.taken, apart=True)
+        if acting is not None and not self.per_worker:  # from now on, each worker has its own optimizer
+            self.restore([self.saved(i) for i in range(len(self.parameters))], self.taken, per_worker=True)
         if self.writes:
             direction = direction.clone()
-        still = self._unmoved() if any(self.unused.values()) else ()
+        frozen = self._unused_tensors() if any(self.unused.values()) else ()
         for i in range(len(self.own)) if acting is None else acting:
-            own, along = self.own[i], direction[i] if self.apart else direction
+            own, gradient = self.own[i], direction[i] if self.per_worker else direction
             if self.plain and own.stepped:
                 # What SGD does, in a tenth of the time that torch's wrapper takes for one small row. The first step
                 # goes through that, so that the schedule has seen one.
-                self.rows[i].add_(along, alpha=-(own.lr if self.apart else self.lr))
+                self.rows[i].add_(gradient, alpha=-(own.lr if self.per_worker else self.lr))
             else:
-                own(along)
-        for place, value in still:
+                own(gradient)
+        for place, value in frozen:
             place.copy_(value)
 
-    def _unmoved(self) -> list[tuple[Tensor, Tensor]]:
-        """What stays, since it has no gradient, with what its optimizers remember of it: each with its value."""
-        unused = [(self.own[i if self.apart else 0], p) for i, each in self.unused.items() for p in each]
+    def _unused_tensors(self) -> list[tuple[Tensor, Tensor]]:
+        """Return each tensor without a gradient, and each of its optimizer states, with a copy of its value."""
+        unused = [(self.own[i if self.per_worker else 0], p) for i, each in self.unused.items() for p in each]
         return [(place, place.clone()) for own, p in unused for place in (p.data, *remembered(own.optimizer, p))]
 
     def next(self) -> None:
-        """Go on to the rate of the next step."""
+        """Advance the schedule to the next step."""
         self.taken += 1
         if self.taken % self.every == 0:
             for own in self.own:
@@ -207,7 +209,7 @@ class LocalRule:
             self._read()
 
     def reach(self, taken: int) -> None:
-        """Go on to the rate after so many steps; a later one stays."""
+        """Advance the schedule until it has taken at least so many steps."""
         while self.taken < taken:
             self.next()
 
@@ -242,23 +244,23 @@ class LocalRule:
         numbers, and whether there is any."""
         if self.whole:
             return self.own[i].saved(self.kept)
-        own = self.own[i if self.apart else 0]
+        own = self.own[i if self.per_worker else 0]
         state = own.optimizer.state.get(own.parameters[0], {})
         found = {"present": torch.tensor(float(bool(state)))}
         for name, empty in self.layout.items():
             value = state.get(name, empty)
-            found[name] = value[i] if state and empty.ndim and not self.apart else value
+            found[name] = value[i] if state and empty.ndim and not self.per_worker else value
         return found
 
-    def restore(self, state: Sequence[dict[str, Tensor]], taken: int, apart: bool = False) -> None:
+    def restore(self, state: Sequence[dict[str, Tensor]], taken: int, per_worker: bool = False) -> None:
         """Go back to what ``saved`` of every hosted worker was after ``taken`` steps.
 
-        apart: with one optimizer for each worker from now on, as where their numbers differ.
+        With ``per_worker``, each worker has its own optimizer from now on, as it does if their step counts differ.
         """
         numbers = [{name: value.item() for name, value in own.items() if not value.ndim} for own in state]
-        apart = apart or self.whole or self.rates is not None or any(own != numbers[0] for own in numbers)
+        per_worker = per_worker or self.whole or self.rates is not None or any(own != numbers[0] for own in numbers)
         self.taken = 0
-        self._build(apart)
+        self._build(per_worker)
         self.reach(taken)
         for i, own in enumerate(self.own):
             if self.whole:
@@ -266,7 +268,7 @@ class LocalRule:
             elif state[i]["present"]:
                 for name, empty in self.layout.items():
                     value = state[i][name]
-                    if empty.ndim and not apart:
+                    if empty.ndim and not per_worker:
                         value = torch.stack([each[name] for each in state])
                     own.optimizer.state[own.parameters[0]][name] = value.clone().to(empty.device)
 

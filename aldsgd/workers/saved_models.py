@@ -10,7 +10,7 @@ import os
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -21,18 +21,18 @@ import torch
 from torch import Tensor, nn
 from torch.nn.modules.batchnorm import _BatchNorm
 
-from aldsgd.data.arrays import in_order, same_scale, tensor_of, white_of
-from aldsgd.data.datasets import Data
+from aldsgd.data.arrays import in_order, same_scale, tensor_of
 from aldsgd.data.shards import Standardised, normalise
-from aldsgd.data.tasks import Loss, ScaledLoss
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
 from aldsgd.support.paths import user_path
 from aldsgd.workers.flat_models import built, tested, unwrapped
 from aldsgd.workers.model_builders import bind_builder
+from aldsgd.workers.units import FORMAT, describe, in_units, out_of_units, unscale  # noqa: F401
 
-#: Format 1 lacks tables, names of classes and pixels.
-FORMAT = 2
+#: Pickled models of version 0.11 and earlier look up their hook under this name.
+_unscaled = unscale
+
 AVERAGED = "averaged"
 #: So many numbers go into a model at once: what it makes of a large file would not fit into memory.
 AT_ONCE = 2**20
@@ -66,52 +66,6 @@ def load_state(path: str | Path) -> dict[str, Tensor]:
         return package("safetensors.torch", "loading a model").load_file(user_path(path))
     except (OSError, safetensors.SafetensorError) as error:
         raise ConfigError(f"{path} holds no saved model ({one_line(error)}); name a .safetensors file") from None
-
-
-def describe(data: Data, model: str | None) -> dict:
-    """Return the contents of ``model.json``: a description of the model's data, and the model's name if any."""
-    return {
-        "format": FORMAT,
-        "model": model,
-        "data": data.name,
-        "task": data.task,
-        "shape": list(data.shape),
-        "outputs": data.outputs,
-        "vocabulary": data.vocabulary,
-        "mean": None if data.mean is None else data.mean.tolist(),
-        "std": None if data.std is None else data.std.tolist(),
-        "pixels": data.train_inputs.dtype == torch.uint8,
-        "white": white_of(data.train_inputs),
-        "bits": data.bits,
-        "class_names": data.class_names,
-        "columns": data.columns,
-        "table": None if data.table is None else asdict(data.table),
-    }
-
-
-def in_units(model: nn.Module, about: Mapping) -> None:
-    """Let a model's outputs be in the units of the targets, where training standardised those."""
-    if scale := (about.get("table") or {}).get("scale"):
-        model.register_forward_hook(partial(_unscaled, *scale))
-
-
-def out_of_units(model: nn.Module, loss: Loss | None = None) -> nn.Module:
-    """A model that a run has left gives values in the units of its targets; to be trained on, it has to give again what
-    it was trained to. Raises ConfigError where ``loss`` needs something else."""
-    for key, hook in list(model._forward_hooks.items()):
-        if getattr(hook, "func", None) is _unscaled:
-            needed = (loss.mean, loss.std) if isinstance(loss, ScaledLoss) else None
-            if loss is not None and hook.args != needed:
-                raise ConfigError(
-                    "build gives a trained model whose outputs are in the units of other targets; load its state_dict "
-                    "into a new one"
-                )
-            del model._forward_hooks[key]
-    return model
-
-
-def _unscaled(mean: float, std: float, module: nn.Module, inputs: tuple, outputs: Tensor) -> Tensor:
-    return outputs * std + mean
 
 
 def _describes_models(path: Path) -> bool:

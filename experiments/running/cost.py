@@ -10,7 +10,6 @@ from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.default_device import prefers_gpu
 from experiments.running.estimate import REFERENCE_GPU, kind_of, on_gpu, roughly
-from experiments.running.gpus import expected_gpu_count
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 
@@ -58,7 +57,11 @@ def cost_on(
         expected = job.seconds(replace(placement.of(job.config), jobs=at_once))
         by_key[job.config.key] = expected * (factors or {}).get(kind_of(job.config), 1.0)
     if on_gpu(execution):
-        count = expected_gpu_count(execution) if execution.gpus else 1
+        count = 1
+        if execution.gpus:
+            from experiments.running.gpus import expected_gpu_count
+
+            count = expected_gpu_count(execution)
         device = f"{count} x {gpu}" if count > 1 else f"one {gpu}"
     else:
         cores = min(estimate.cores(), execution.jobs * estimate.threads_of(execution))

@@ -10,11 +10,8 @@ from dataclasses import replace
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.visible_gpus import ranked_gpus
-from experiments.running.arithmetic import Partners
 from experiments.running.configuration import Planned
 from experiments.running.estimate import on_gpu
-from experiments.running.gpus import choose_gpus, has_open_choice
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 
@@ -32,6 +29,8 @@ def _can_use_gpu(job: Job) -> bool:
 
 def is_compared_with_the_cpu(store: RunStore, entries: Sequence[Planned], missing: Sequence[Planned]) -> bool:
     """Return whether a missing run will be paired with a stored run of a CPU, whose rounding it should share."""
+    from experiments.running.arithmetic import Partners
+
     keys = {config.key for *_, config in missing}
     partners = Partners(store, [config for *_, config in entries if config.key not in keys])
     return any(partner and not partner.gpu for partner in (partners.of(config) for *_, config in missing))
@@ -47,6 +46,9 @@ def prefers_gpu(jobs: Sequence[Job], execution: Execution) -> bool:
 
 def with_chosen_gpus(jobs: Sequence[Job], execution: Execution) -> Execution:
     """Return the execution on the GPUs that "cuda" or ``--gpus`` stands for, or on an idle one by the rule above."""
+    from aldsgd.support.visible_gpus import ranked_gpus
+    from experiments.running.gpus import choose_gpus, has_open_choice
+
     on_a_gpu, insists = replace(execution, device="cuda"), has_open_choice(execution)
     whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late
     may_move = prefers_gpu(jobs, execution) and any(gpu.is_idle for gpu in ranked_gpus())

@@ -54,7 +54,7 @@ def keep_state(store: RunStore, config: RunConfig, result: "Result") -> None:
     from aldsgd.training.resuming.checkpoint import Checkpoints
 
     trainer, state = result.trainer, result.state
-    assert state is not None
+    assert trainer is not None and state is not None
     folder, writes = state_folder(store, config), trainer.network.rank == 0
     try:
         state.save(Checkpoints(folder, trainer.identity() if writes else ""), trainer.network)

@@ -21,7 +21,6 @@ from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.graph_limits import is_number
 from aldsgd.support.paths import expand_arguments, expand_value
-from experiments.running.option_hints import suggestions
 from experiments.running.short_help import USAGE, Help
 
 TIMEOUT = 300.0
@@ -239,6 +238,8 @@ class Parser(argparse.ArgumentParser):
     def error(self, message: str) -> NoReturn:
         known = self._option_string_actions
         full_help = "--help all" if isinstance(known.get("--help"), Help) else "--help"
+        from experiments.running.option_hints import suggestions
+
         clauses = [message, *suggestions(self._words, known), f"{full_help} lists the options"]
         raise ConfigError(" ".join("; ".join(clauses).split()))
 

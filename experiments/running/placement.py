@@ -7,18 +7,20 @@ processor does not change a run's rounding.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from typing import TYPE_CHECKING
 
 from aldsgd.engines import ENGINES
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.machine import available_memory
 from experiments.running import estimate
-from experiments.running.arithmetic import Arithmetic
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
-from experiments.running.gpus import expected_gpu_count, free_gpu_memory
 from experiments.running.interrupted import Layout, checkpointed_epochs, checkpointed_setup
 from experiments.running.options import Execution
+
+if TYPE_CHECKING:
+    from experiments.running.arithmetic import Arithmetic
 
 #: A run is long if plain PyTorch needs this many seconds for it on one core.
 LONG_SECONDS = 120.0
@@ -54,7 +56,7 @@ class Job:
         engine, layout = checkpointed_setup(store, config)
         return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
 
-    def like(self, partner: Arithmetic | None) -> "Job":
+    def like(self, partner: "Arithmetic | None") -> "Job":
         """Return the job with the engine and the layout of a run on a CPU with which it will be compared."""
         if partner is None or partner.gpu or partner.engine not in ENGINES:
             return self
@@ -165,6 +167,8 @@ def _with_gpus(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, li
     The runs are trained side by side, each on one GPU, unless it is faster to spread one after another over several
     GPUs, or a run needs the memory of several.
     """
+    from experiments.running.gpus import expected_gpu_count, free_gpu_memory
+
     gpus, memory = expected_gpu_count(execution), free_gpu_memory(execution)
 
     def fits(job: Job, processes: int) -> bool:

@@ -23,7 +23,6 @@ from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import PATH_PREFIXES, user_path
 from baselines.discovery import METHODS
-from experiments.running.inherited_options import further_record, inherited_values
 
 #: The fields that every record holds.
 FIXED_FIELDS = frozenset(
@@ -188,6 +187,8 @@ class Recordable:
         """Return the recorded options of the method and of each one that it wraps, with the values that they have."""
         recorded = [recorded_options(entry, chosen) for entry, chosen in self.real_parts]
         if self.parts[0][0].inherited:
+            from experiments.running.inherited_options import further_record
+
             recorded[0] |= further_record(self)
         return recorded
 
@@ -195,7 +196,11 @@ class Recordable:
     def real_parts(self) -> list[tuple[Method, Options]]:
         """``parts``, with the values that a user's class gives to the options that it inherits."""
         (entry, chosen), *wrapped = self.parts
-        return [(entry, replace(chosen, **inherited_values(self)) if entry.inherited else chosen), *wrapped]
+        if entry.inherited:
+            from experiments.running.inherited_options import inherited_values
+
+            chosen = replace(chosen, **inherited_values(self))
+        return [(entry, chosen), *wrapped]
 
     def contents(self) -> dict[str, str]:
         """Return the hashes of the files and of the user's code that the configuration names."""

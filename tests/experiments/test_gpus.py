@@ -149,7 +149,7 @@ def placed(configs, gpus):
 def test_a_run_is_spread_only_if_that_is_faster_or_it_needs_the_memory(
     monkeypatch, config, runs, gpus, gigabytes, at_once, processes
 ):
-    monkeypatch.setattr("experiments.running.placement.free_gpu_memory", lambda _: [1e9 * gigabytes] * gpus)
+    monkeypatch.setattr("experiments.running.gpus.free_gpu_memory", lambda _: [1e9 * gigabytes] * gpus)
     monkeypatch.setattr(estimate, "gpu_step_ms", lambda model, *_: 135.0 if "wrn" in model else 2.75)
     placement = placed([config] * runs, gpus)
     assert (placement.common.jobs, {each.processes for each in placement.by_key.values()}) == (at_once, {processes})
@@ -160,7 +160,7 @@ def test_a_run_is_spread_only_if_that_is_faster_or_it_needs_the_memory(
 @settings(max_examples=25, deadline=None)
 @given(st.lists(st.sampled_from([SMOKE, PAPER_CIFAR10, WRN, WRN.but(precision="tf32")]), min_size=1, max_size=9))
 def test_more_gpus_are_never_slower(configs):
-    with patch("experiments.running.placement.free_gpu_memory", lambda _: [80e9] * 9):
+    with patch("experiments.running.gpus.free_gpu_memory", lambda _: [80e9] * 9):
         seconds = [placed(configs, gpus).seconds for gpus in range(1, 10)]
     assert seconds == sorted(seconds, reverse=True)
 

@@ -155,17 +155,26 @@ def test_a_seed_that_one_of_the_six_scripts_has_listed_counts_for_all():
     assert studies_of("replication")[0].extra_seeds("mine", "smoke") == []
 
 
-@pytest.mark.long
-def test_showing_the_main_result_imports_at_most_19000_lines_and_no_training_code(tmp_path):
-    program = """
-import runpy, sys
+SHOW = """
 runpy.run_module("experiments.main_result", run_name="__main__", alter_sys=True)
 assert not {"torch", "experiments.running.runner", "experiments.studies.extended.main_result"} & sys.modules.keys()
-print("FILES", *{getattr(module, "__file__", None) or "" for module in list(sys.modules.values())}, sep="\\n")
 """
+TRAIN = """
+from aldsgd import ALDSGD, DPSGD, graphs, load, train
+train(ALDSGD(DPSGD(graphs.ring(8))), "mlp", load("digits"), epochs=1, lr=0.1)
+assert not {"aldsgd.training.resuming.checkpoint", "aldsgd.network.faults", "aldsgd.files.tables"} & sys.modules.keys()
+"""
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("work", "most"), [(SHOW, 18_000), (TRAIN, 15_500)], ids=["show", "train"])
+def test_showing_the_main_result_and_training_import_few_of_our_lines(work, most, tmp_path):
+    files = '{getattr(module, "__file__", None) or "" for module in list(sys.modules.values())}'
+    program = f"import runpy, sys{work}print('FILES', *{files}, sep='\\n')"
     command = [sys.executable, "-c", program, "--preset", "paper", "--show", "--out", tmp_path]
     printed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     folders = [ROOT / name for name in ("aldsgd", "baselines", "experiments", "figures")]
     loaded = {Path(name).resolve() for name in printed.partition("FILES")[2].splitlines() if name}
-    ours = {path for path in loaded if any(map(path.is_relative_to, folders))} | {Path(main_result.__file__)}
-    assert 5_000 < sum(len(path.read_bytes().splitlines()) for path in ours) <= 19_000
+    ours = {path for path in loaded if any(map(path.is_relative_to, folders))}
+    ours |= {Path(main_result.__file__)} if work == SHOW else set()
+    assert 5_000 < sum(len(path.read_bytes().splitlines()) for path in ours) <= most

@@ -15,7 +15,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import Defence, breakdown
 from aldsgd.network.faults import FAULTS, Fault, taught
-from aldsgd.network.faulty_network import FaultyNetwork, distrusted
+from aldsgd.network.faulty_network import FaultyNetwork, with_faults
 from aldsgd.network.nonfinite import finite_rows
 from aldsgd.network.one_process import LocalNetwork, mix_finite, mix_sparse
 from aldsgd.support.errors import ConfigError
@@ -356,16 +356,16 @@ def test_an_old_model_is_one_of_a_local_step():
 
 def test_what_does_not_fit_is_refused():
     with pytest.raises(ConfigError, match="faulty = .* of 8 workers; name some of 0 to 7, not all"):
-        distrusted(LocalNetwork(8), DPSGD(GRAPH), None, Settings(fault="honest", faulty=tuple(range(8))))
+        with_faults(LocalNetwork(8), DPSGD(GRAPH), None, Settings(fault="honest", faulty=tuple(range(8))))
     with pytest.raises(ConfigError, match="faulty = .99,. of 8 workers"):
         Trainer(DPSGD(GRAPH), None, load("digits"), Settings(fault="flipped", faulty=(99,)))
     with pytest.raises(ConfigError, match="fault_strength has no effect without fault"):
         Settings(fault_strength=0.0)
     with pytest.raises(ConfigError, match="an all-reduce has none"):
-        distrusted(LocalNetwork(8), AllReduce(8), None, Settings(defence="median"))
+        with_faults(LocalNetwork(8), AllReduce(8), None, Settings(defence="median"))
     with pytest.raises(ConfigError, match="an all-reduce has none"):
-        distrusted(LocalNetwork(8), DiLoCo(8), None, Settings(defence="median"))
-    assert distrusted(LocalNetwork(8), DPSGD(GRAPH), None, Settings()) is None
+        with_faults(LocalNetwork(8), DiLoCo(8), None, Settings(defence="median"))
+    assert with_faults(LocalNetwork(8), DPSGD(GRAPH), None, Settings()) is None
 
 
 def test_runs_with_and_without_flipped_labels_know_their_own_data():

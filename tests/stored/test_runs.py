@@ -30,6 +30,7 @@ import paper_tables
 from aldsgd import ALDSGD, DPSGD, ConfigError, Settings, Topology, Trainer, load, load_model
 from aldsgd.graphs import ring
 from aldsgd.records.listings import load_experiment
+from aldsgd.records.runs import method_columns
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.tables.headings import shown_label
@@ -89,7 +90,10 @@ class Taught(nn.Module):
 
 def same(rows: pd.DataFrame, expected: pd.DataFrame):
     """The rows up to the checkpoint are those that it holds, clocks and all, and the others end at the same numbers, up
-    to the rounding of another processor."""
+    to the rounding of another processor. These checkpoints have not counted the leaders."""
+    added = method_columns(rows)
+    assert rows[added].isna().all(axis=None)
+    rows = rows.drop(columns=added)
     pd.testing.assert_frame_equal(rows[rows["epoch"] <= 3], expected[expected["epoch"] <= 3], check_exact=True)
     clocks = list(CLOCK_COLUMNS)
     pd.testing.assert_frame_equal(rows.drop(columns=clocks), expected.drop(columns=clocks), rtol=1e-4)

@@ -94,7 +94,8 @@ def test_new_seeds_join_those_of_version_0_9_unless_they_differ(tmp_path):
     [run] = RunStore(tmp_path / "new").runs()
     del run.config["model_source"], run.config["constants_source"], run.meta["extra"]["fingerprint"]
     with RunStore(tmp_path).writer(run.config, {}) as writer:
-        writer.append(trained(0, network(nn.ReLU)).rows)
+        rows = trained(0, network(nn.ReLU)).rows
+        writer.append([{name: row[name] for name in row if name in writer.columns} for row in rows])
         writer.finish(run.meta["extra"])
     for seed, activation in ((1, nn.ReLU), (2, nn.Tanh)):
         trained(seed, network(activation)).save_run(tmp_path)

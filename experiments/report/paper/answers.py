@@ -11,7 +11,6 @@ from aldsgd.support.commands import call
 from aldsgd.tables.cells import Table
 from experiments.report.paper import further_seeds, rules
 from experiments.report.paper.full_size import FullSizeRuns
-from experiments.report.paper.full_size_curves import judge_bytes, judge_speed
 from experiments.report.paper.main_seeds import CONFIGS, FURTHER_SEEDS, MainSeeds
 from experiments.report.paper.rules import Rules, Verdict
 from experiments.study.catalogue import BUNDLED
@@ -97,8 +96,12 @@ def _answer_from_curves(question: Rules, results: Results) -> list[str]:
 
 
 def speed_answer(results: Results) -> list[str]:
+    from experiments.report.paper.full_size_curves import judge_speed
+
     return _answer_from_curves({SPEED_QUESTION: judge_speed}, results)
 
 
 def bytes_answer(results: Results) -> list[str]:
+    from experiments.report.paper.full_size_curves import judge_bytes
+
     return _answer_from_curves({BYTES_QUESTION: judge_bytes}, results)

@@ -26,10 +26,10 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state, opened_files, source
 from aldsgd.tracking.certified import edits, file_of
 from aldsgd.tracking.imports import folders_with, imported_files, packages_around
+from aldsgd.tracking.loaded_values import LoadedValues
 from aldsgd.tracking.opened_files import Read
 from aldsgd.tracking.syntax import syntax_hash, syntax_nodes
 from aldsgd.tracking.users_modules import OURS, imported, of_the_user
-from aldsgd.tracking.values import LoadedValues
 
 #: The fields of a configuration that decide how its data is read.
 DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
