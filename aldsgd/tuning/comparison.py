@@ -267,7 +267,7 @@ def compare(
     if isinstance(common.get("optimizer"), Mapping | list):
         raise ConfigError('name a method once for each optimizer, as in (DPSGD, {"optimizer": "adam"})')
     varied = _read_problems({"graph": graph, **common})
-    by_problem = {name: common | {"graph": graph} | values for name, values in varied.items()}
+    by_problem = {name: dict[str, Any](common, graph=graph) | values for name, values in varied.items()}
     graphs = {name: as_graphs(values.pop("graph"), allow_disconnected=True) for name, values in by_problem.items()}
     named = _distribute(methods, {name: value for name, value in settings.items() if name not in common})
     if len({entry.asynchronous for entry, _ in named}) > 1 and common.get("clock") is None:

@@ -127,8 +127,8 @@ class Setup:
         made_with = environment(gpu, torch.get_num_threads())
         meta = {"environment": made_with, **run.meta, "csv_sha256": hashlib.sha256(run.text.encode()).hexdigest()}
         run = replace(run, config=config, meta=meta, stem=stem(config))
-        assert result.trainer is not None
-        return replace(run, file=self.store.add(run)) if self.store and result.trainer.network.rank == 0 else run
+        is_rank_0 = result.average is not None
+        return replace(run, file=self.store.add(run)) if self.store and is_rank_0 else run
 
 
 #: The setup of a run, and the arguments of its ``train``.

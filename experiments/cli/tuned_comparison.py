@@ -175,10 +175,8 @@ def _print_edges(scores: Scores) -> None:
     is_lowest = [scores.chosen[each.key]["lr"] ** 2 < min(ends) * max(ends) for each in at_edge]
     rates = [min(ends) / 2] * any(is_lowest) + sorted({*ends}) + [max(ends) * 2] * (not all(is_lowest))
     wider = f"{rates[0]:g}..{rates[-1]:g}:log" if isinstance(axes[0], Range) else " ".join(f"{r:g}" for r in rates)
-    note = (
-        f"The best learning rate of {listed(each.key for each in at_edge)} is at the edge of the search. To widen "
-        "it, repeat the command with"
-    )
+    labels = listed(dict.fromkeys(each.label for each in at_edge))
+    note = f"The best learning rate of {labels} is at the edge of the search. To widen it, repeat the command with"
     print(f"\n{wrapped(note)}\n  --lr {wider}")
 
 

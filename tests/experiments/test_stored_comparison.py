@@ -224,3 +224,14 @@ def test_the_guide_gives_a_main_table(notebook, tmp_path, monkeypatch, capsys):
     notebook(listing("main_table").replace("jobs=2", shorter))
     rows = [row.split(" & ") for row in capsys.readouterr().out.splitlines() if row.startswith(("MATCHA &", "Ours"))]
     assert [(row[0], len(row)) for row in rows] == [("MATCHA", 5), ("Ours", 5), ("Ours minus AL-DSGD", 5)]
+
+
+@pytest.mark.long
+def test_the_command_takes_several_numbers_of_workers_and_nesterov_beside_no_momentum(tmp_path):
+    options = "--methods dpsgd allreduce --graph ring --workers 3 4 --lr 0.1 --momentum 0 0.9 --nesterov"
+    small = "--model logistic --train-images 100 --epochs 1 --tuning-seeds 7 --seeds 0 --jobs 1 --results"
+    ended = call(run, *f"{options} {small}".split(), tmp_path)
+    assert ended.code == 0 and "3 workers | 4 workers |" in ended.out, ended.err
+    trials = [each.config for each in RunStore(tmp_path).runs() if each.config.get("validation")]
+    tried = {(config["workers"], config.get("momentum"), config.get("nesterov")) for config in trials}
+    assert tried == {(workers, *own) for workers in (3, 4) for own in ((None, None), (0.9, True))}
