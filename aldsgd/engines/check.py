@@ -30,6 +30,10 @@ MARGIN = 4
 GRADIENT_SHARE, SMALLEST_NORM = 0.01, 1e-3
 #: Larger tensors are compared on so many evenly spaced entries. With a prime, these reach every position in a kernel.
 MOST_ENTRIES = 4099
+#: The random factors of the parameters repeat after so many, another prime. Drawing more would take seconds.
+MOST_FACTORS = 1_048_573
+#: Few distinct samples can amplify rounding far more than a whole batch does, so their limits are capped.
+LOOSEST_LIMIT = 0.03
 
 #: The name of a quantity -> its values (compared workers, entries), in float64 on the CPU.
 Results = dict[str, Tensor]
@@ -61,37 +65,52 @@ def tolerance_of(precision: str) -> float:
 def compare_with_loop(
     workers: Workers,
     batch: Batch,
-    step: Callable[[int], Tensor],
+    step: Callable[[int], Tensor] | None = None,
     *,
     decay: float = 0.0,
     warm_up: int = 0,
+    copies: Tensor | None = None,
 ) -> Difference:
     """Return the difference that is largest in proportion to its limit. The workers and all generators stay unchanged.
 
     Args:
         workers: The workers, with the engine.
         batch: Returns the mini-batches of a step.
-        step: Computes the gradients of a step with the engine, and returns the losses (w,).
+        step: Computes the gradients of a step with the engine, and returns the losses (w,). None calls it directly.
         decay: The weight decay that ``step`` adds to the gradients.
         warm_up: The number of calls of ``step`` that come first, with other parameters. A CUDA graph needs some.
+        copies: If the mini-batches repeat their first samples equally often, which of these stands at each position.
+            The loop then gets each sample once, which gives the same means sooner. Only one mini-batch is tried.
     """
     everyone = range(len(workers.modules))
     # On a CPU, the loop over all workers would take too long.
     compared = list(everyone) if workers.device.type == "cuda" else sorted({0, everyone[-1]})
     tolerance, noise = tolerance_of(workers.arithmetic.precision), ROUNDING[workers.arithmetic.precision]
-    run_loop = partial(_run_loop, workers, compared, batch, decay=decay)
+    run_loop = partial(_run_loop, workers, compared, batch, decay=decay, copies=copies)
+
+    def run_engine(t: int) -> Tensor:
+        if step:
+            return step(t)[compared]
+        inputs, targets = batch(t)
+        if type(workers.active_engine).gradients is Loop.gradients:  # worker after worker, so others can be left out
+            losses = workers.compute_gradients(inputs[compared], targets[compared], t, compared)
+        else:
+            losses = workers.compute_gradients(inputs, targets, t)[compared]
+        workers.decay(decay)
+        return losses
+
     differences: list[Tensor] = []
     effects_of_rounding: list[Tensor] = []
     with _restored(workers) as original:
         for _ in range(warm_up):
             with _lent(workers, everyone):
-                step(BATCHES)
-        for t in range(BATCHES):
+                run_engine(BATCHES)
+        for t in range(BATCHES if copies is None else 1):
             _move_parameters(workers, original)
             expected = run_loop(t)
             workers.gradients.fill_(torch.nan)  # so that the loop's gradients cannot pass for the engine's
             with _lent(workers, everyone):
-                actual = _read_results(workers, compared, step(t)[compared])
+                actual = _read_results(workers, compared, run_engine(t))
                 workers.train(False)
                 actual[OUTPUT] = _sample(workers.outputs(batch(t)[0][0])[compared])
             differences.append(_relative_differences(actual, expected))
@@ -101,6 +120,7 @@ def compare_with_loop(
                 _move_parameters(workers, original, noise=noise)
                 effects_of_rounding.append(_relative_differences(run_loop(t), expected))
                 limits += MARGIN * torch.stack(effects_of_rounding).amax(dim=0)
+                limits.clamp_(max=torch.inf if copies is None else LOOSEST_LIMIT)
             if (sizes <= limits).all():
                 break
     worst = divmod(int((sizes / limits).nan_to_num(0.0).argmax()), len(compared))
@@ -113,14 +133,17 @@ def _move_parameters(workers: Workers, original: Tensor, *, noise: float = 0.0) 
     With BatchNorm's initial ones and zeros, a wrong use of its weight or its bias would not show. All signs are kept.
     """
     generator = torch.Generator().manual_seed(torch_seed("self-check", workers.seed))
-    factors = 1 - 0.25 * torch.rand(original.shape[1], generator=generator).to(original)
+    factors = 1 - 0.25 * torch.rand(min(original.shape[1], MOST_FACTORS), generator=generator).to(original)
     if noise:
         factors *= 1 + noise * torch.randn(len(factors), generator=generator).to(original)
-    workers.parameters.copy_(original).masked_fill_(original == 0, 0.1).mul_(factors)
+    for part in workers.parameters.copy_(original).split(MOST_FACTORS, dim=1):
+        part.masked_fill_(part == 0, 0.1).mul_(factors[: part.shape[1]])
 
 
-def _run_loop(workers: Workers, compared: list[int], batch: Batch, t: int, *, decay: float) -> Results:
-    inputs, targets = batch(t)
+def _run_loop(
+    workers: Workers, compared: list[int], batch: Batch, t: int, *, decay: float, copies: Tensor | None
+) -> Results:
+    inputs, targets = (part if copies is None else part[:, : int(copies.max()) + 1] for part in batch(t))
     with _lent(workers, compared), workers.arithmetic.flags():
         losses = Loop(workers).some(inputs[compared], targets[compared], t, compared)
         workers.decay(decay)
@@ -128,8 +151,8 @@ def _run_loop(workers: Workers, compared: list[int], batch: Batch, t: int, *, de
         results = _read_results(workers, compared, losses)
         for i in compared:
             workers.modules[i].train(False)
-        outputs = [workers.output(workers.modules[i], inputs[0], workers.hosted[i]) for i in compared]
-    return results | {OUTPUT: _sample(torch.stack(outputs))}
+        outputs = torch.stack([workers.output(workers.modules[i], inputs[0], workers.hosted[i]) for i in compared])
+    return results | {OUTPUT: _sample(outputs if copies is None else outputs[:, copies])}
 
 
 def _read_results(workers: Workers, compared: list[int], losses: Tensor) -> Results:

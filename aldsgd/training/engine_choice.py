@@ -4,9 +4,11 @@ import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.utils._python_dispatch import TorchDispatchMode
 
 from aldsgd.engines import ENGINE_CHOICES, choice
 from aldsgd.engines.choice import Choice, Situation, choose
@@ -81,13 +83,29 @@ def _switch_engine(workers: Workers, chosen: Choice, on_switch: Callable[[], Non
     return None
 
 
+class _OperationCounter(TorchDispatchMode):
+    """Counts as torch's ``FlopCounterMode`` does, which would first import torch's compiler for several seconds."""
+
+    total = 0
+
+    @classmethod
+    def _should_skip_dynamo(cls) -> bool:
+        return False
+
+    def __torch_dispatch__(self, func: Any, types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        from torch.utils.flop_counter import flop_registry
+
+        output = func(*args, **(kwargs or {}))
+        if formula := flop_registry.get(func.overloadpacket):
+            self.total += formula(*args, **(kwargs or {}), out_val=output)
+        return output
+
+
 def count_operations(model: nn.Module, inputs: Tensor) -> float:
     """Return the floating-point operations of a forward and backward pass, per sample."""
-    from torch.utils.flop_counter import FlopCounterMode
-
-    with FlopCounterMode(display=False) as counter:
+    with _OperationCounter() as counter:
         model(inputs)
-    return 3 * counter.get_total_flops() / len(inputs)
+    return 3 * counter.total / len(inputs)
 
 
 def estimate_seconds(workers: Workers, inputs: Tensor, passes: int) -> float:

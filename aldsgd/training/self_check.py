@@ -5,7 +5,7 @@ numbers of the run.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 
 import torch
@@ -14,12 +14,16 @@ from torch import Tensor
 from aldsgd.engines.check import compare_with_loop, tolerance_of
 from aldsgd.engines.loop import WARM_UP
 from aldsgd.support.errors import one_line
+from aldsgd.support.streams import FIXED_SEED
 from aldsgd.training.gradients import SUMS, Passes
-from aldsgd.workers.flat_models import assign
+from aldsgd.workers.evaluation import with_batch_that_fits
+from aldsgd.workers.flat_models import LARGE_MODEL, assign
 from aldsgd.workers.virtual_workers import forked
 
 #: An update is compared on at most about this many entries of each tensor, so that the check needs little memory.
 MOST_ENTRIES = 2**20
+#: A large model is first compared on mini-batches that hold each of their samples so many times.
+COPIES = 4
 
 
 def check_passes(passes: Passes, graph: Callable[[int], None] | None = None, *, decay: float) -> str | None:
@@ -30,33 +34,40 @@ def check_passes(passes: Passes, graph: Callable[[int], None] | None = None, *, 
         graph: The CUDA graph of ``passes.gradients``, if the run replays one.
         decay: The weight decay of the run.
     """
-    arithmetic, precision = passes.workers.arithmetic, passes.workers.arithmetic.precision
-    if precision in ("tf32", "bf16"):
-        # Their rounding can change a gradient as much as a wrong sign does, so the engine is first compared in float32.
-        # The graph must not be captured then, because it would keep that precision.
-        arithmetic.precision = "float32"
-        try:
-            problem = check_passes(passes, decay=decay)
-        finally:
-            arithmetic.precision = precision
-        if problem is not None:
-            return problem
+    workers, size = passes.workers, passes.samples.batches.batch
+    arithmetic, precision = workers.arithmetic, workers.arithmetic.precision
+    is_large = workers.device.type == "cpu" and workers.parameters.shape[1] >= LARGE_MODEL
     if passes.plan is None:
         passes.load(0)
 
-    def batch(t: int) -> tuple[Tensor, Tensor]:
-        return passes.fetch(passes.plan, passes.position.fill_(t % passes.steps))
+    def batch(t: int, samples: slice | Tensor = slice(None)) -> tuple[Tensor, Tensor]:
+        return passes.fetch(passes.plan.each(lambda part: part[..., samples]), passes.position.fill_(t % passes.steps))
 
     def step(t: int) -> Tensor:
         passes.position.fill_(t % passes.steps)
         (graph or partial(passes.gradients, decay=decay))(t)
         return passes.losses
 
+    def compare(samples: slice | Tensor, copies: Tensor | None = None) -> str | None:
+        return compare_with_loop(workers, partial(batch, samples=samples), decay=decay, copies=copies).problem
+
     try:
-        with _restored([passes.position, *(getattr(passes, name) for name in SUMS)]):
-            return compare_with_loop(
-                passes.workers, batch, step, decay=decay, warm_up=WARM_UP + 1 if graph else 0
-            ).problem
+        with _restored([passes.position, *(getattr(passes, name) for name in SUMS)], [arithmetic]):
+            if precision in ("tf32", "bf16"):
+                # Their rounding can change a gradient as much as a wrong sign does, so the engine is first compared in
+                # float32, which may need smaller batches. The graph would keep that precision, and is left out.
+                arithmetic.precision = "float32"
+                if problem := with_batch_that_fits(lambda count: compare(slice(count)), size, smallest=2):
+                    return problem
+                arithmetic.precision = precision
+            elif is_large and workers.deterministic and size % COPIES == 0 and size >= 4 * COPIES:
+                # The engine gets whole batches, in an irregular order. A failure here may be due to the copies.
+                later = torch.randperm(size - size // COPIES, generator=torch.Generator().manual_seed(FIXED_SEED))
+                copies = torch.cat([torch.arange(size // COPIES), later % (size // COPIES)])
+                with suppress(Exception):
+                    if compare(copies, copies) is None:
+                        return None
+            return compare_with_loop(workers, batch, step, decay=decay, warm_up=WARM_UP + 1 if graph else 0).problem
     except Exception as error:  # an error of the model itself is raised again by the loop
         return f"it raised {type(error).__name__}: {one_line(error)}"
 

@@ -12,6 +12,9 @@ from torch.nn.modules.dropout import _DropoutNd
 from aldsgd.network.nonfinite import all_finite
 from aldsgd.support.errors import ConfigError, one_line
 
+#: From this many parameters on, a pass can take seconds on a CPU, so trials before the first step use few samples.
+LARGE_MODEL = 2**22
+
 
 def trainable(module: nn.Module) -> list[nn.Parameter]:
     """Parameters that travel, in definition order. Raises ConfigError where their dtypes differ."""

@@ -44,7 +44,7 @@ class Losses:
         """Learn from the calls inside what the loss remembers; afterwards it has forgotten them."""
         before = [(space, copied(space)) for space in spaces(self.loss)]
         yield
-        first = []
+        self.changing, first = [], []
         for space, kept in before:
             changed = (name for name in {*space, *kept} if not same(space.get(name), kept.get(name)))
             if names := {name for name in changed if isinstance(name, str) or name in kept}:  # else a log's

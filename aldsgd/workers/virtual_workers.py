@@ -22,6 +22,7 @@ from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.workers.engines import first_engine, start_engine
 from aldsgd.workers.flat_models import (
+    LARGE_MODEL,
     asleep,
     assign,
     built,
@@ -245,6 +246,11 @@ class Workers:
         """
         if not torch.is_grad_enabled():
             raise ConfigError("gradients are switched off here; train outside of torch.no_grad and inference_mode")
+        if inputs.is_cpu and self.parameters.shape[1] >= LARGE_MODEL and len(inputs) > 2:
+            with suppress(ConfigError):  # the model or the loss may need a whole batch
+                self.probe(few := inputs[:2].clone(), targets[:2].clone(), check)
+                if torch.equal(few, inputs[:2]):  # else checkpoints know the run by the batch as the model leaves it
+                    return
         with (
             self.losses.tried(),
             forked() as undrawn,

@@ -7,13 +7,20 @@ from functools import partial
 import pytest
 import torch
 from torch import nn
+from torch.utils.flop_counter import FlopCounterMode
 
-from aldsgd import DPSGD, ConfigError, Data, train
+from aldsgd import DPSGD, ConfigError, Data, Settings, train
 from aldsgd.engines import check
 from aldsgd.engines.check import BATCHES, compare_with_loop
+from aldsgd.engines.loop import Loop
 from aldsgd.engines.products import Products
+from aldsgd.engines.stacked import Stacked
+from aldsgd.engines.unfolded.engine import Unfolded
 from aldsgd.graphs import ring
-from aldsgd.workers import models
+from aldsgd.training import self_check
+from aldsgd.training.engine_choice import count_operations
+from aldsgd.training.start_run import trainer_for
+from aldsgd.workers import models, virtual_workers
 from aldsgd.workers.virtual_workers import Workers
 from tests.helpers.fused_engine import needs_compiler
 
@@ -170,3 +177,104 @@ def test_every_cpu_engine_equals_the_loop_on_random_models_in_float64():
             runs[engine] += 1
             torch.testing.assert_close(found, expected, rtol=1e-7, atol=1e-9, msg=f"{engine}, seed {seed}: {{}}".format)
     assert len(runs) == 6 and min(runs.values()) >= 15, runs
+
+
+def convolutional():
+    layers = nn.Conv2d(3, 8, 3), nn.BatchNorm2d(8), nn.Tanh(), nn.Flatten(), nn.Linear(8 * 14 * 14, 4)
+    return nn.Sequential(*layers)
+
+
+@pytest.fixture
+def every_model_is_large(monkeypatch):
+    for module in (self_check, virtual_workers):
+        monkeypatch.setattr(module, "LARGE_MODEL", 0)
+
+
+def start_run(build=convolutional, **settings):
+    images, labels = torch.randn(200, 3, 16, 16, generator=torch.Generator().manual_seed(0)), torch.arange(200) % 4
+    data = Data.from_arrays(images[:192], labels[:192], images[192:], labels[192:])
+    return trainer_for(DPSGD(ring(3)), build, data, Settings(batch=16, **settings))
+
+
+@pytest.mark.usefixtures("every_model_is_large")
+@pytest.mark.parametrize("engine", ["stacked", "unfolded"])
+def test_the_loop_gets_a_quarter_of_the_batch_of_a_large_model(engine, monkeypatch):
+    trainer, sizes, forward = start_run(engine=engine), set(), Loop.forward
+    monkeypatch.setattr(Loop, "forward", lambda self, model, x: sizes.add(len(x)) or forward(self, model, x))
+    assert self_check.check_passes(trainer.passes, decay=0.01) is None and sizes == {4}
+
+
+@pytest.mark.usefixtures("every_model_is_large")
+@pytest.mark.parametrize("worker", [0, 2])
+def test_the_check_of_a_large_model_notices_a_fault_at_every_position_of_a_batch(worker, monkeypatch):
+    trainer, correct = start_run(engine="unfolded"), Unfolded._gradient
+    for position in range(16):
+
+        def without_one_sample(self, i, inputs, targets, step, position=position):
+            inputs = inputs.index_fill(0, torch.tensor(position), 0) if i == worker else inputs
+            return correct(self, i, inputs, targets, step)
+
+        monkeypatch.setattr(Unfolded, "_gradient", without_one_sample)
+        assert "differs from the loop's" in self_check.check_passes(trainer.passes, decay=0.0)
+
+
+@pytest.mark.usefixtures("every_model_is_large")
+def test_the_check_of_a_large_model_notices_one_percent_in_each_tensor(monkeypatch):
+    trainer, correct = start_run(engine="stacked"), Stacked.gradients
+    for name, parameter in list(trainer.workers.modules[0].named_parameters())[2:]:
+
+        def scaled(*arguments, parameter=parameter):
+            losses = correct(*arguments)
+            parameter.grad.mul_(1.01)
+            return losses
+
+        monkeypatch.setattr(Stacked, "gradients", scaled)
+        assert self_check.check_passes(trainer.passes, decay=0.0).startswith(f"the gradient of {name} differs")
+
+
+class NeedsWholeBatches(nn.Linear):
+    def forward(self, x):
+        return super().forward(x.reshape(16, 768))
+
+
+class ChangesItsInput(nn.Linear):
+    def forward(self, x):
+        return super().forward(x.mul_(2).flatten(1))
+
+
+@pytest.mark.parametrize(
+    "build", [convolutional, *(partial(kind, 768, 4) for kind in (NeedsWholeBatches, ChangesItsInput))]
+)
+def test_a_run_begins_alike_if_its_model_is_tried_on_few_samples(build, request):
+    expected = start_run(build).identity()
+    request.getfixturevalue("every_model_is_large")
+    assert start_run(build).identity() == expected
+
+
+def test_a_run_that_fits_only_in_bf16_keeps_its_engine_unless_that_is_wrong(monkeypatch):
+    trainer, correct = start_run(engine="stacked", precision="bf16"), Stacked.gradients
+    for sign in (1, -1):
+
+        def limited(self, inputs, *others, sign=sign):
+            if self.workers.arithmetic.precision == "float32" and inputs.shape[1] > 4:
+                raise torch.OutOfMemoryError
+            losses = correct(self, inputs, *others)
+            self.workers.gradients.mul_(sign)
+            return losses
+
+        monkeypatch.setattr(Stacked, "gradients", limited)
+        monkeypatch.setitem(check.ROUNDING, "bf16", 3.0)  # which alone would excuse the wrong sign
+        problem = self_check.check_passes(trainer.passes, decay=0.0)
+        assert problem is None if sign == 1 else problem.startswith("the gradient of")
+        assert trainer.workers.arithmetic.precision == "bf16"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", [name for name in models.NAMES if not name.startswith("wrn")])
+def test_operations_are_counted_as_by_torch(name):
+    has_tokens = name in models.TOKEN_MODELS
+    inputs = torch.zeros(2, 8, dtype=torch.int64) if has_tokens else torch.zeros(2, 3, 8, 8)
+    model = models.build(name, 10, inputs.shape[1:], vocabulary=10 if has_tokens else None)
+    with FlopCounterMode(display=False) as counter:
+        model(inputs)
+    assert count_operations(model, inputs) == 3 * counter.get_total_flops() / 2 > 0

@@ -75,7 +75,7 @@ def _build_model() -> nn.Module:
 def _try_kernels() -> None:
     workers = Workers(_build_model, range(1), 1, engine="fused")
     batches = [(torch.randn(1, 5, 3, 8, 8), torch.randint(96, (1, 5))) for _ in range(BATCHES)]
-    difference = compare_with_loop(workers, batches.__getitem__, lambda t: workers.compute_gradients(*batches[t], t))
+    difference = compare_with_loop(workers, batches.__getitem__)
     if difference.problem:
         raise ConfigError(f"the fused engine failed its self-check: {difference.problem}; use engine='loop'")
 
