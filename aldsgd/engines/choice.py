@@ -54,6 +54,7 @@ class Situation:
         is_custom: Whether the model holds a class of the user's.
         instructions: The widest vector instructions of the processor, as torch names them.
         has_slow_products: Whether MKL, which multiplies torch's matrices, is slower than oneDNN on this processor.
+        only_pools: Tells whether max pooling and at most a ReLU follow each convolution. It may trace the model.
         refusal: Returns why the named engine cannot be used, or None.
     """
 
@@ -71,6 +72,7 @@ class Situation:
     is_custom: bool = False
     instructions: str = ""
     has_slow_products: bool = False
+    only_pools: Callable[[], bool] = lambda: False
     refusal: Callable[[str], str | None] = lambda name: None
 
 
@@ -120,4 +122,7 @@ def _on_cpu(run: Situation) -> Iterator[Choice]:
 def _suits_unfolding(run: Situation) -> bool:
     leaves_vectors_empty = any(width % VECTOR_CHANNELS for width in run.widths)
     is_small = max(run.widths) <= UNFOLDED_CHANNELS and run.widths[0] * run.images * run.pixels <= UNFOLDED_ACTIVATIONS
-    return leaves_vectors_empty and is_small and run.images >= UNFOLDED_BATCH and run.threads <= UNFOLDED_THREADS
+    if not is_small or run.images < UNFOLDED_BATCH or run.threads > UNFOLDED_THREADS:
+        return False
+    # Without BatchNorm, the fused engine has too little to fuse, and is no faster than torch on such narrow layers.
+    return leaves_vectors_empty or (max(run.widths) <= 2 * VECTOR_CHANNELS and run.only_pools())

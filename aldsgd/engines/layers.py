@@ -80,6 +80,13 @@ def padding_of(conv: nn.Conv2d) -> tuple[int, ...]:
     return conv.padding
 
 
+def halves(pool: nn.MaxPool2d | nn.AvgPool2d) -> bool:
+    """Tell whether a layer pools separate 2 x 2 windows, and drops an odd row or column."""
+    has_windows = all(size in (2, (2, 2)) for size in (pool.kernel_size, pool.stride)) and pool.padding in (0, (0, 0))
+    is_plain = pool.dilation in (1, (1, 1)) if isinstance(pool, nn.MaxPool2d) else pool.divisor_override is None
+    return has_windows and is_plain and not pool.ceil_mode
+
+
 def join_buffers(layers: Sequence[Sequence[Any]], name: str) -> Tensor:
     """Return one buffer of each worker's ``layers`` as a matrix (w, entries), of which these buffers become views."""
     joined = torch.stack([torch.cat([getattr(layer, name).view(-1) for layer in own]) for own in layers])

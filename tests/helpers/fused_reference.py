@@ -9,6 +9,7 @@ Wide convolutions take ten times as long in float64, so their reference is in fl
 
 import copy
 import math
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -74,12 +75,13 @@ def measure_errors(model: nn.Module, stretch: Stretch, trunk: TrainingTrunk, x: 
 
     The result is empty if the model has diverged, since the reference is then not finite either.
     """
+    stretch = replace(stretch, nodes=stretch.nodes[:-1]) if stretch.pools else stretch
     layers = {name: _copy_of(model.get_submodule(name)) for u in stretch.units for name in (u.conv, u.norm) if name}
     parameters = pack_parameters([(layers[unit.conv], layers.get(unit.norm)) for unit in stretch.units])
     output = trunk.forward(parameters, x.detach())
     generator = torch.Generator().manual_seed(torch_seed("fixed choice", FIXED_SEED))
     gradient = torch.randn(output.shape, dtype=output.dtype, generator=generator)
-    input_gradient = trunk.backward(parameters, output, gradient)
+    input_gradient = trunk.backward(parameters, output, None, gradient)
 
     dtype = torch.float32 if any(layer.weight.numel() > LARGE_WEIGHTS for layer in layers.values()) else torch.float64
     reference = Reference(model, stretch, trunk.activations | {len(stretch.units) - 1: output}, dtype)

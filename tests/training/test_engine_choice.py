@@ -107,6 +107,24 @@ def test_narrow_convolutions_are_unfolded_unless_the_processor_multiplies_slowly
     assert choice.choose(lenet, without=["unfolded", "stacked"]).name == "fused"
 
 
+@pytest.mark.parametrize(
+    ("width", "layers", "engine"),
+    [
+        (16, [nn.ReLU(), nn.MaxPool2d(2)], "unfolded"),
+        (32, [nn.MaxPool2d(2), nn.ReLU()], "unfolded"),
+        (64, [nn.ReLU(), nn.MaxPool2d(2)], "fused"),
+        (16, [nn.BatchNorm2d(16), nn.ReLU(), nn.MaxPool2d(2)], "fused"),
+        (16, [nn.GELU(), nn.MaxPool2d(2)], "fused"),
+        (16, [nn.ReLU(), nn.MaxPool2d(3, 2, 1)], "fused"),
+        (16, [nn.GroupNorm(4, 16), nn.MaxPool2d(2)], "fused"),
+    ],
+)
+def test_a_small_cnn_without_batchnorm_is_unfolded(width, layers, engine):
+    model = nn.Sequential(nn.Conv2d(3, width, 3), *layers, nn.Flatten(), nn.Dropout(), nn.Linear(9 * width, 10))
+    situation = replace(engines.situation_of_model(model, IMAGES[:16]), instructions="AVX2", has_slow_products=False)
+    assert choice.choose(situation).name == engine
+
+
 def test_a_resumed_run_keeps_the_engine_of_its_checkpoint(tmp_path, monkeypatch):
     def stop(rows):
         if rows[-1]["epoch"] == 2:

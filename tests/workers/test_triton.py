@@ -71,6 +71,7 @@ class OtherInEvaluation(nn.Module):
         (partial(models.mlp, 10), "a model other than"),
         (partial(network, nn.Conv2d(16, 16, 1), nn.ReLU(), width=16), "without BatchNorm"),
         (partial(network, nn.Conv2d(16, 16, 1), nn.BatchNorm2d(16), width=16), "without ReLU"),
+        (partial(network, nn.MaxPool2d(2), width=16), "max pooling"),
         (partial(network, OtherInEvaluation(), width=16), "differs between training and evaluation"),
         (partial(changed, lambda model: model[1].eval()), "evaluation mode"),
         (partial(changed, lambda model: model[-1].weight.requires_grad_(False)), "frozen or unused"),

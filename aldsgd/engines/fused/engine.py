@@ -18,10 +18,10 @@ class Fused(Threaded):
         self.runner = FusedRunner()
         self._models = {module: FusedModel(self.runner, module) for module in workers.modules}
         # Each batch converts the weights anew. But between stretches, the activations of a whole batch go through
-        # torch, and should stay in the cache.
+        # torch, and should stay in the cache unless pooling has made them small.
         program = self._models[workers.modules[0]].program()
         if program and workers.parameters.shape[1] <= CACHED_WEIGHTS:
-            self.test_batch = 64 if len(program.stretches) > 1 else 256
+            self.test_batch = 256 if all(stretch.pools for stretch in program.stretches[:-1]) else 64
 
     def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
         return self._models[module](inputs)

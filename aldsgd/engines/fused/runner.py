@@ -2,17 +2,17 @@
 
 import threading
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any, cast
 
 import torch
 from torch import Tensor, fx, nn
 from torch.overrides import wrap_torch_function
 
-from aldsgd.engines.faster_layers import FasterLayers
+from aldsgd.engines.faster_layers import FasterLayers, max_pool2d, onednn_is_faster
 from aldsgd.engines.fused.compiler import load_library
 from aldsgd.engines.fused.structure import CHANNEL_MULTIPLE, Stretch, Unit, find_stretches
-from aldsgd.engines.fused.trunk import InferenceTrunk, Layers, StatisticsTrunk, TrainingTrunk, pack_parameters
+from aldsgd.engines.fused.trunk import InferenceTrunk, Layers, TrainingTrunk, forward_with_statistics, pack_parameters
 from aldsgd.engines.layers import Unsupported, is_standard, trace
 from aldsgd.support.errors import ConfigError
 
@@ -135,7 +135,9 @@ class FusedModel:
     def __call__(self, inputs: Tensor) -> Tensor:
         if (program := self.program()) is None:
             return self.model(inputs)
-        with FasterLayers():
+        # The mode slows every call of torch. Where the stretches pool, it could only replace linear layers.
+        pools = any(stretch.pools for stretch in program.stretches)
+        with nullcontext() if pools and not onednn_is_faster() else FasterLayers():
             return program.forward(self.model, BoundStretches(self, program.stretches), inputs)
 
     def layers_of(self, stretch: Stretch) -> Layers:
@@ -163,15 +165,16 @@ class BoundStretches:
         if x.ndim != 4 or x.dtype is not torch.float32:
             return InTorch(model, stretch).compute(x)
         if not with_gradients and True not in modes:
-            return runner.inference_trunk(stretch, layers, x).forward(pack_parameters(layers), x)
+            return runner.inference_trunk(stretch, layers, x).forward(pack_parameters(layers), x, pools=stretch.pools)
         if False in modes or (x.requires_grad and x.shape[1] % CHANNEL_MULTIPLE):
             return InTorch(model, stretch).compute(x)
 
         if with_gradients:
-            output = TrainStretch.apply(x, layers[0][0].weight, runner.training_trunk(stretch, layers, x), layers)
+            training = runner.training_trunk(stretch, layers, x)
+            output = TrainStretch.apply(x, layers[0][0].weight, training, layers, stretch.pools)
         else:
-            trunk = StatisticsTrunk(runner.library, stretch.units, layers, x.shape, runner.shared_memory)
-            output = trunk.forward(pack_parameters(layers), x)
+            output = forward_with_statistics(runner.library, stretch.units, layers, x, runner.shared_memory)
+            output = max_pool2d(output, 2) if stretch.pools else output
         if norms:
             torch._foreach_add_([cast(Tensor, norm.num_batches_tracked) for norm in norms], 1)
         return output
@@ -198,7 +201,7 @@ class TrainStretch(torch.autograd.Function):
     """The kernels as an operation of autograd. It takes a weight only so that its output requires a gradient."""
 
     @staticmethod
-    def forward(ctx: Any, x: Tensor, _weight: Tensor, trunk: TrainingTrunk, layers: Layers) -> Tensor:
+    def forward(ctx: Any, x: Tensor, _weight: Tensor, trunk: TrainingTrunk, layers: Layers, pools: bool) -> Tensor:
         modules = (layer for pair in layers for layer in pair if layer is not None)
         ctx.gradients = [p.grad for layer in modules for p in layer._parameters.values() if p is not None]
         if any(gradient is None for gradient in ctx.gradients):
@@ -207,10 +210,11 @@ class TrainStretch(torch.autograd.Function):
         output = trunk.forward(ctx.parameters, x)
         # Only a ReLU needs the values of the output. Without one, the model may overwrite them.
         ctx.save_for_backward(output if trunk.ends_with_relu else output.data)
+        output, ctx.positions = nn.functional.max_pool2d_with_indices(output, 2) if pools else (output, None)
         return output
 
     @staticmethod
-    def backward(ctx: Any, gradient: Tensor) -> tuple[Tensor | None, None, None, None]:
-        input_gradient = ctx.trunk.backward(ctx.parameters, ctx.saved_tensors[0], gradient)
+    def backward(ctx: Any, gradient: Tensor) -> tuple[Tensor | None, None, None, None, None]:
+        input_gradient = ctx.trunk.backward(ctx.parameters, ctx.saved_tensors[0], ctx.positions, gradient)
         torch.autograd.graph.increment_version(ctx.gradients)  # which tells the optimizer that they were used
-        return input_gradient, None, None, None
+        return input_gradient, None, None, None, None

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 import torch
 from torch import fx, nn
 
-from aldsgd.engines.layers import LAYERS, Unsupported, norm_problem, padding_of, trace
+from aldsgd.engines.layers import LAYERS, Unsupported, halves, norm_problem, padding_of, trace
 from aldsgd.workers.flat_models import lent
 
 #: Stands for the input of a stretch wherever a unit's position is expected.
@@ -39,11 +39,15 @@ class Unit:
 
 @dataclass(frozen=True, eq=False)
 class Stretch:
-    """Consecutive ``nodes`` of a graph that read only ``input``, and of which only the last is read elsewhere."""
+    """Consecutive ``nodes`` of a graph that read only ``input``, and of which only the last is read elsewhere.
+
+    With ``pools``, the last node takes the maxima of separate 2 x 2 windows of the last unit's output.
+    """
 
     units: tuple[Unit, ...]
     input: fx.Node
     nodes: Sequence[fx.Node]
+    pools: bool = False
 
 
 def require_stretches(model: nn.Module) -> None:
@@ -82,7 +86,9 @@ def _stretches_from(nodes: list[fx.Node], kinds: dict[fx.Node, str | None]) -> I
     pending: set[fx.Node] = set()  # the readers of earlier nodes that have not been reached yet
     for count, node in enumerate(nodes, start=1):
         kind = kinds[node]
-        if kind is None or not all(each in position for each in node.all_input_nodes):
+        if kind == "pool" and pending == {node} and node.args[0] is units[-1].output:
+            yield Stretch(tuple(units), source, nodes[:count], pools=True)
+        if kind in (None, "pool") or not all(each in position for each in node.all_input_nodes):
             return
         inputs = sorted(position[each] for each in node.all_input_nodes)
         # A skip connection hands the memory of its gradient to its input, which no later unit may then read.
@@ -133,6 +139,8 @@ def _classify(model: nn.Module, graph: fx.Graph) -> dict[fx.Node, str | None]:
             return None if _convolution_problem(module) else "conv"
         if type(module) is nn.BatchNorm2d:
             return None if norm_problem(module) else "norm"
+        if type(module) is nn.MaxPool2d:
+            return "pool" if halves(module) and not module.return_indices else None
         return {nn.ReLU: "relu", nn.Identity: "identity"}.get(type(module))
 
     def kind_of(node: fx.Node) -> str | None:
@@ -142,6 +150,8 @@ def _classify(model: nn.Module, graph: fx.Graph) -> dict[fx.Node, str | None]:
             return None
         if node.target in (operator.add, torch.add) and len(node.all_input_nodes) == 2 and not node.kwargs:
             return "add"
+        if node.target is nn.functional.max_pool2d and len(node.all_input_nodes) == 1:
+            return kind_of_module(LAYERS[node.target](*node.args[1:], **node.kwargs))
         return "relu" if LAYERS.get(node.target) is nn.ReLU else None
 
     return {node: kind_of(node) for node in graph.nodes}

@@ -3,6 +3,7 @@
 import ctypes
 import struct
 from collections.abc import Sequence
+from functools import partial
 from typing import cast
 
 import torch
@@ -197,13 +198,18 @@ class TrainingTrunk:
         self.library.train_forward(self._units, parameters, len(self._units), len(x))
         return output
 
-    def backward(self, parameters: bytes, output: Tensor, gradient: Tensor) -> Tensor | None:
+    def backward(self, parameters: bytes, output: Tensor, positions: Tensor | None, gradient: Tensor) -> Tensor | None:
         """Write the gradients of the last forward pass into the parameters' ``.grad``, and return that of the input.
 
-        ``output`` is what that pass returned.
+        ``output`` is what that pass returned. If it was pooled, ``gradient`` is that of its maxima, at ``positions``.
         """
         assert output.data_ptr() == self._units[-1].y
-        self._output_gradient.copy_(gradient)
+        if positions is None:
+            self._output_gradient.copy_(gradient)
+        else:
+            unpool = torch.ops.aten.max_pool2d_with_indices_backward.grad_input
+            gradient = gradient.contiguous(memory_format=torch.channels_last)  # or torch converts the larger images
+            unpool(gradient, output, 2, 2, 0, 1, False, positions, grad_input=self._output_gradient)
         self.library.train_backward(self._units, parameters, len(self._units), len(gradient))
         return None if self._input_gradient is None else self._input_gradient.clone()
 
@@ -227,41 +233,24 @@ def _place_gradients(
     return dy, accumulates
 
 
-class StatisticsTrunk:
-    """The forward pass of training without a backward pass, so that a large batch needs only a few activations.
+def forward_with_statistics(
+    library: ctypes.CDLL, units: Sequence[Unit], layers: Layers, x: Tensor, shared: list[Tensor]
+) -> Tensor:
+    """Do what ``TrainingTrunk.forward`` does. Without a backward pass, a large batch needs only a few activations."""
+    arena, shapes = Arena(), activation_shapes(units, layers, x.shape)
+    saved = [arena.reserve(conv.in_channels + 5, conv.out_channels) for conv, _ in layers]
+    # A unit still reads its inputs while the next one writes (csrc/trunk.cpp).
+    y = _reserve_outputs(arena, units, shapes, len(x), release_delay=1)
+    arena.allocate(shared)
 
-    The arguments are those of ``TrainingTrunk``.
-    """
-
-    def __init__(
-        self,
-        library: ctypes.CDLL,
-        units: Sequence[Unit],
-        layers: Layers,
-        batch_shape: Sequence[int],
-        shared: list[Tensor],
-    ):
-        self.library = library
-        shapes = activation_shapes(units, layers, batch_shape)
-        arena = Arena()
-        saved = [arena.reserve(conv.in_channels + 5, conv.out_channels) for conv, _ in layers]
-        # A unit still reads its inputs while the next one writes (csrc/trunk.cpp).
-        y = _reserve_outputs(arena, units, shapes, batch_shape[0], release_delay=1)
-        arena.allocate(shared)
-
-        self._input = arena.tensor(y[INPUT]).movedim(-1, 1)
-        self._in_place = not is_widening(*layers[-1])
-        self._units = _describe_forward_pass(arena, units, layers, shapes, y)
-        for described, pair, statistics in zip(self._units, layers, saved, strict=True):
-            described.z = None if is_widening(*pair) else described.y
-            described.saved = arena.address(statistics)
-
-    def forward(self, parameters: bytes, x: Tensor) -> Tensor:
-        """Return the output of the last unit, and update BatchNorm's running mean and variance."""
-        self._input.copy_(x)
-        output = _new_output(self._units[-1], len(x), in_place=self._in_place)
-        self.library.train_forward(self._units, parameters, len(self._units), len(x))
-        return output
+    structs = _describe_forward_pass(arena, units, layers, shapes, y)
+    for described, pair, statistics in zip(structs, layers, saved, strict=True):
+        described.z = None if is_widening(*pair) else described.y
+        described.saved = arena.address(statistics)
+    arena.tensor(y[INPUT]).movedim(-1, 1).copy_(x)
+    output = _new_output(structs[-1], len(x), in_place=not is_widening(*layers[-1]))
+    library.train_forward(structs, pack_parameters(layers), len(structs), len(x))
+    return output
 
 
 class InferenceTrunk:
@@ -286,18 +275,23 @@ class InferenceTrunk:
         self._input = arena.tensor(y[INPUT])
         self._units = _describe_forward_pass(arena, units, layers, shapes, y)
 
-    def forward(self, parameters: bytes, x: Tensor) -> Tensor:
-        """Return the output of the last unit."""
-        channels_last = x.movedim(1, -1).contiguous()
-        output = _new_output(self._units[-1], len(x), in_place=False)
-        self.library.infer(
-            self._units,
-            parameters,
-            len(self._units),
-            self._chunk,
-            _pointer(self._input),
-            _pointer(channels_last),
-            len(x),
-            _pointer(output.movedim(1, -1)),
-        )
-        return output
+    def forward(self, parameters: bytes, x: Tensor, *, pools: bool) -> Tensor:
+        """Return the output of the last unit, or with ``pools`` the maxima of its 2 x 2 windows."""
+        images, last = x.movedim(1, -1).contiguous(), self._units[-1]
+        infer = partial(self.library.infer, self._units, parameters, len(self._units), self._chunk)
+        y = _new_output(last, self._chunk if pools else len(x), in_place=False)
+        source, target = _pointer(self._input), _pointer(y.movedim(1, -1))
+        if not pools:
+            infer(source, _pointer(images), len(x), target)
+            return y
+        # Each chunk is pooled while it is in the cache. Taking views would cost as much, so all share them.
+        upper, lower = y.unfold(2, 2, 2).unbind(-1)
+        rows = torch.empty_like(upper)
+        left, right = rows.unfold(3, 2, 2).unbind(-1)
+        chunks = images.split(len(y))
+        maxima = torch.empty(len(chunks) * len(y), *left.shape[1:], dtype=y.dtype, memory_format=torch.channels_last)
+        for chunk, out in zip(chunks, maxima.split(len(y)), strict=True):
+            infer(source, _pointer(chunk), len(chunk), target)
+            torch.maximum(upper, lower, out=rows)
+            torch.maximum(left, right, out=out)
+        return maxima[: len(x)]

@@ -82,6 +82,8 @@ def units_of(model: nn.Module) -> tuple[tuple[Unit, ...], nn.Linear]:
     is_chain = all(node.args == (before,) for before, node in zip(nodes[-4:], list(graph.nodes)[-4:], strict=False))
     if len(stretches) != 1 or list(stretches[0].nodes) != nodes[:-3] or tuple(map(type, head)) != HEAD or not is_chain:
         raise Unsupported("a model other than convolutions with BatchNorm and ReLU, average pooling and a linear layer")
+    if stretches[0].pools:
+        raise Unsupported("max pooling")
     units, (pool, flatten, linear) = stretches[0].units, head
     norms: list[Any] = [model.get_submodule(unit.norm) for unit in units if unit.norm]
     if len(norms) < len(units) or len({(norm.eps, norm.momentum) for norm in norms}) > 1:

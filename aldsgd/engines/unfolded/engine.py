@@ -12,9 +12,10 @@ from torch import Tensor, nn
 from aldsgd.engines.loop import Layered, Loop
 from aldsgd.engines.products import cross_entropy_with_gradient
 from aldsgd.engines.threaded import Threaded
+from aldsgd.engines.unfolded.products import NARROW
 from aldsgd.engines.unfolded.program import Chain, Program
 
-#: In evaluation, this many images go through all layers together, so that their activations stay in the cache.
+#: In evaluation, at most this many images go through all layers together, so that their activations stay in the cache.
 CHUNK = 32
 
 
@@ -27,6 +28,8 @@ class Unfolded(Threaded, Layered):
         super().__init__(workers, "unfolded")
         self._chains = dict(zip(workers.modules, map(Chain, workers.modules, self.networks), strict=True))
         self._loop = Loop(workers)
+        first = next(layer for layer in self.networks[0].modules() if isinstance(layer, nn.Conv2d))
+        self._chunk = CHUNK if first.out_channels < NARROW else CHUNK // 2
         #: The programs that no thread is using.
         self._idle: dict[tuple, list[Program]] = {}
 
@@ -67,8 +70,8 @@ class Unfolded(Threaded, Layered):
         chain = self._chains[module]
         if torch.is_grad_enabled() or not chain.is_in_mode(training=False):
             return module(inputs)
-        parts = inputs.split(CHUNK)
-        whole, outputs = len(inputs) // CHUNK, []
+        parts = inputs.split(self._chunk)
+        whole, outputs = len(inputs) // self._chunk, []
         for alike in filter(None, (parts[:whole], parts[whole:])):
             with self._program(chain, alike[0], training=False) as program:
                 outputs += [program.forward(part).clone() for part in alike]

@@ -6,8 +6,9 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
+from aldsgd.engines.layers import halves
 from aldsgd.engines.unfolded.steps import AveragePool, BlockStep, Flatten, InTorch, Squash
-from aldsgd.engines.unfolded.structure import DROPOUTS, Block, halves, read_steps
+from aldsgd.engines.unfolded.structure import DROPOUTS, Block, read_steps
 from aldsgd.engines.unfolded.tape import Tape
 from aldsgd.workers.flat_models import trainable
 

@@ -2,11 +2,19 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Any
 
 from torch import nn
 
-from aldsgd.engines.layers import Unsupported, norm_problem, require_no_hooks, require_single_uses
+from aldsgd.engines.layers import (
+    Unsupported,
+    as_sequential,
+    halves,
+    norm_problem,
+    require_no_hooks,
+    require_single_uses,
+)
 from aldsgd.engines.stacked_layers import ELEMENTWISE, NORMS, POOLS
 
 DROPOUTS = (nn.Dropout, nn.Dropout2d)
@@ -57,6 +65,15 @@ def read_steps(model: nn.Module) -> list[Block | nn.Module]:
     return steps
 
 
+def only_pools(model: nn.Module) -> bool:
+    """Tell whether a model is a chain in which max pooling and at most a ReLU follow each convolution."""
+    try:
+        steps = takewhile(lambda step: type(step) is not nn.Flatten, read_steps(as_sequential(model)))
+    except Unsupported:
+        return False
+    return all(isinstance(step, Block) and step.pool and not step.norm for step in steps)
+
+
 def _layers_of(model: nn.Module) -> Iterator[nn.Module]:
     if type(model) is nn.Sequential:
         for part in model:
@@ -86,10 +103,3 @@ def _problem_of(layer: Any, *, is_flat: bool) -> str | None:
     if kind in (*POOLS, nn.Dropout2d):
         return f"a {name} on features" if is_flat else None
     return None if kind in (*ELEMENTWISE, nn.Dropout) else f"a {name}"
-
-
-def halves(pool: nn.MaxPool2d | nn.AvgPool2d) -> bool:
-    """Tell whether a layer pools separate 2 x 2 windows, and drops an odd row or column."""
-    has_windows = all(size in (2, (2, 2)) for size in (pool.kernel_size, pool.stride)) and pool.padding in (0, (0, 0))
-    is_plain = pool.dilation in (1, (1, 1)) if isinstance(pool, nn.MaxPool2d) else pool.divisor_override is None
-    return has_windows and is_plain and not pool.ceil_mode
