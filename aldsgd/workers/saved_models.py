@@ -28,7 +28,7 @@ from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, 
 from aldsgd.support.paths import user_path
 from aldsgd.workers.flat_models import built, tested, unwrapped
 from aldsgd.workers.model_builders import bind_builder
-from aldsgd.workers.units import FORMAT, describe, in_units, out_of_units, unscale  # noqa: F401
+from aldsgd.workers.units import FORMAT, describe, in_units, unscale  # noqa: F401 - describe is documented here
 
 #: Pickled models of version 0.11 and earlier look up their hook under this name.
 _unscaled = unscale

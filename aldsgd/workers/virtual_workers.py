@@ -37,7 +37,7 @@ from aldsgd.workers.flat_models import (
 )
 from aldsgd.workers.losses import Losses, copied, same
 from aldsgd.workers.precision import Arithmetic, device_of, select_gpu
-from aldsgd.workers.saved_models import out_of_units
+from aldsgd.workers.units import out_of_units
 
 
 class Workers:
