@@ -228,7 +228,8 @@ class CheckOptions:
         given = [default] if self.graph is None else self._listed_graphs
         graphs = as_graphs([load_graph(graph, workers) for graph in given], allow_disconnected=True)
         count = self.graphs or (2 if self._uses_default_graph else len(graphs))
-        self._check_size(count, graphs[0].n)
+        if (n := graphs[0].n) > MOST_LED_WORKERS and count > most_steps(n):
+            raise ConfigError(f"the check takes up to {most_steps(n)} rotating graphs of {n} workers, not {count}")
         if count == len(graphs):
             return graphs
         if len(graphs) > 1:
@@ -236,13 +237,6 @@ class CheckOptions:
         if isinstance(given[0], str) and given[0].startswith("paper:"):
             return parse_set(given[0], count)
         return dynamic_set(graphs[0], count)
-
-    def _check_size(self, graphs: int, workers: int) -> None:
-        if workers <= MOST_LED_WORKERS:
-            return
-        most_graphs = most_steps(workers) // (2 if self.base_name == "authors" else 1)
-        if graphs > most_graphs:
-            raise ConfigError(f"the check takes up to {most_graphs} rotating graphs of {workers} workers, not {graphs}")
 
     @property
     def probed(self) -> ProbeResult | None:

@@ -6,7 +6,6 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.baselines.dpsgd import DPSGD
-from aldsgd.graphs import Topology
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.checks import checked
@@ -24,10 +23,6 @@ if TYPE_CHECKING:
 class CheckedMethod(CheckOptions):
     """The method that is checked, and its leaders. Modules that import torch are imported where they are needed."""
 
-    @cached_property
-    def _given_graphs(self) -> tuple[Topology, ...]:
-        return self.load_graphs(self.workers)
-
     def _build(self, name: str | type, options: Mapping[str, Any]) -> Algorithm:
         """Build a method on the graphs or the schedule."""
         schedule = self.named_schedule
@@ -35,7 +30,7 @@ class CheckedMethod(CheckOptions):
             if name != "dpsgd":
                 raise ConfigError("build the method on this Schedule yourself, and pass the instance")
             return DPSGD(schedule)
-        graphs = () if schedule else self._given_graphs
+        graphs = () if schedule else self.load_graphs(self.workers)
         workers = graphs[0].n if graphs else self.workers or DEFAULT_WORKERS
         rotation = self.rotation_name if len(graphs) > 1 else "uniform"
         return build_method(

@@ -36,7 +36,7 @@ def matches_closed_form(reading: Reading, schedule: Sequence[GossipStep], leadin
     chosen = rng.permutation(different)[:MOST_RUNS].tolist()
     if reading.has_leaders:
         chosen += rng.integers(len(ids), size=max(LEAST_RUNS - len(chosen), 0)).tolist()
-    run = reading.runner()
+    run = reading.runner(found)
     for t in chosen:
         form, draw = schedule[t % period], Draw.random(method.n, rng)
         outcome = form.outcomes_for(_active_matchings(form, reading.step(t)), draw.losses[None])

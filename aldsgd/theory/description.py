@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from numbers import Real
 
 from aldsgd.method.changes import ASSIGNED
-from aldsgd.support.as_python import ours
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.check_options import BASES, CONSTANTS, LEADER_FIELDS
 from aldsgd.theory.rounding import in_full
@@ -34,11 +33,12 @@ def method_title(setting: Setting) -> str:
 
 
 def _options(setting: Setting) -> dict[str, object]:
-    """Return the options that were given, and all those of a user's class."""
-    is_own = setting.has_custom_method and not ours(type(setting.algorithm))
-    arguments = getattr(setting.algorithm, "made_with", {}) if is_own else {}
-    own = {name.removeprefix(ASSIGNED): value for name, value in arguments.items() if isinstance(value, Real | str)}
-    return {**own, **(setting.method_options or {})}
+    """Return the present values of the arguments that a user's class adds, and the options that were given."""
+    method = setting.algorithm if setting.has_custom_method else None
+    own, present = getattr(method, "own_arguments", {}), getattr(method, "made_with", {})
+    own = own | {name.removeprefix(ASSIGNED): present[name] for name in present if name in own or ASSIGNED in name}
+    shown = {name: value for name, value in own.items() if isinstance(value, Real | str)}
+    return {**shown, **(setting.method_options or {})}
 
 
 def as_columns(setting: Setting) -> dict[str, str | float]:

@@ -60,7 +60,7 @@ def _as_topology(graph: Any, workers: int | None) -> Topology:
         return parse(graph, workers)
     path, key = split_array_name(graph)
     if key is not None:
-        return _graph_of_named_array(graph)
+        return replace(graph_of_weights(np.abs(as_sequence(graph).matrices).sum(axis=0)), name=f"file:{graph}")
     if not os.path.exists(user_path(graph)):
         raise ConfigError(
             f"{brief(graph)} is neither an existing file, nor one of the graphs {KNOWN}, nor one of the schedules "
@@ -72,10 +72,6 @@ def _as_topology(graph: Any, workers: int | None) -> Topology:
         if not path.endswith((".json", ".npz", ".pt")):
             raise
         raise ConfigError(f"{error}; {plain(path)}:NAME would choose an adjacency matrix in this file") from None
-
-
-def _graph_of_named_array(text: str) -> Topology:
-    return replace(graph_of_weights(np.abs(as_sequence(text).matrices).sum(axis=0)), name=f"file:{text}")
 
 
 def graph_of_weights(matrix: np.ndarray) -> Topology:

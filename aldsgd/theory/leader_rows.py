@@ -24,7 +24,7 @@ from aldsgd.theory.phase_rows import check_connectivity
 from aldsgd.theory.rounding import in_full, round_inward
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import groups_of_matrices
-from aldsgd.theory.verdicts import TOO_FEW_STEPS, TOO_LARGE, Result, largest_error, undefined
+from aldsgd.theory.verdicts import TOO_LARGE, Result, largest_error, undefined
 
 #: The closed form is not used for a sequence whose period times its workers, or whose period alone, exceeds these.
 MOST_WORKER_STEPS, LONGEST_PERIOD = 512, 32
@@ -67,8 +67,6 @@ def _reason_to_skip_closed_form(setting: Setting) -> str | None:
         return setting.obstacle
     if setting.worker_count > MOST_LED_WORKERS:
         return f"this check takes up to {MOST_LED_WORKERS} workers"
-    if setting.sequence.is_inconclusive:
-        return TOO_FEW_STEPS
     if not setting.is_one_period:
         return _NO_PERIOD
     period, workers = setting.matrices.shape[:2]

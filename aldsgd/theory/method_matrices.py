@@ -88,10 +88,7 @@ class Reading:
             return found
         return self._observe(self.declared, self.timeline)
 
-    def runner(self) -> RunningStep:
-        return self._runner_for(self.behaviour)
-
-    def _runner_for(self, found: Behaviour) -> RunningStep:
+    def runner(self, found: Behaviour) -> RunningStep:
         return RunningStep(self.method, self.lr, found.copies, found.weight, found.remembers_scores)
 
     @cached_property
@@ -100,7 +97,7 @@ class Reading:
         found, rng = self._declared_behaviour, np.random.default_rng(0)
         if found.obstacle or not found.reads_time:
             return self.declared
-        run, draw = self._runner_for(found), Draw.random(self.method.n, rng)
+        run, draw = self.runner(found), Draw.random(self.method.n, rng)
         # Unlike the identity, models with entries of all sizes show when a step begins to clip or to round.
         models = rng.standard_normal((run.size, run.size)) * np.geomspace(0.01, 100, run.size)
 
@@ -137,7 +134,7 @@ class Reading:
     @cached_property
     def sequences(self) -> list[MixingSequence]:
         """The matrices W of each phase, for a method without an ``obstacle_to_w``."""
-        run, draw = self.runner(), Draw.random(self.method.n, np.random.default_rng(0))
+        run, draw = self.runner(self.behaviour), Draw.random(self.method.n, np.random.default_rng(0))
         found = (
             sequence_of_phase(self.timeline, phase, lambda t: run(t, draw).of_models) for phase in self.timeline.phases
         )
@@ -148,7 +145,7 @@ class Reading:
         """The matrices that random losses give in each phase, or the reason why there are none."""
         totals = {t: sum(values) for t, values in reversed(self.coefficients.items())}
         extremes = [choose(totals, key=totals.__getitem__) for choose in (min, max) if totals]
-        return self.behaviour.obstacle or collect_matrices(self.runner(), self.timeline, extremes)
+        return self.behaviour.obstacle or collect_matrices(self.runner(self.behaviour), self.timeline, extremes)
 
     @cached_property
     def aldsgd(self) -> ALDSGD | None:

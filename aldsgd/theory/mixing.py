@@ -133,17 +133,13 @@ class GossipStep:
         p, parts = np.array(self.probabilities)[:, None, None], self.alpha * self.graph.matching_laplacians
         return np.eye(self.n) - (p * parts).sum(axis=0), np.sqrt(p * (1 - p)) * parts
 
-    def edge_sets(self) -> list[tuple[float, tuple[bool, ...]]]:
-        """List every set of active matchings with its probability."""
-        states = itertools.product(*((False, True) if p < 1 else (True,) for p in self.probabilities))
-        return [
-            (math.prod(p if on else 1 - p for p, on in zip(self.probabilities, active, strict=True)), active)
-            for active in states
-        ]
+    def _edge_sets(self) -> Iterator[tuple[bool, ...]]:
+        return itertools.product(*((False, True) if p < 1 else (True,) for p in self.probabilities))
 
     def events(self) -> Iterator[tuple[float, "GossipStep"]]:
         """Yield every set of active matchings with its probability, as a step whose edges are certain."""
-        for chance, active in self.edge_sets():
+        for active in self._edge_sets():
+            chance = math.prod(p if on else 1 - p for p, on in zip(self.probabilities, active, strict=True))
             graph = Topology(self.n, tuple(itertools.compress(self.graph.matchings, active)))
             yield chance, GossipStep(graph, self.alpha, matrix=self.matrix)
 
@@ -151,7 +147,7 @@ class GossipStep:
     def outcomes_by_edge_set(self) -> list[Outcomes]:
         """Every possible choice of leaders for each set of active edges; needs at most 8 workers."""
         groups = []
-        for (_, active), (chance, event) in zip(self.edge_sets(), self.events(), strict=True):
+        for active, (chance, event) in zip(self._edge_sets(), self.events(), strict=True):
             shares, best = leader_choices(event.graph)
             largest = np.broadcast_to(event.degree_leaders, best.shape)
             groups.append(Outcomes(chance * shares, np.tile(active, (len(best), 1)), best, largest))

@@ -188,11 +188,9 @@ class Setting(CheckedMethod):
     @cached_property
     def intended_graphs(self) -> tuple[Topology, ...]:
         """The graphs whose edges the matrices are meant to use; empty if only the matrices are known."""
-        if self.has_modelled_base:
-            return self._given_graphs
         if self.matrix is not None and (self.graphs or 1) > len(self.matrices):
             raise ConfigError("a matrix W belongs to one graph: leave out --graphs")
-        if self.graph is None or self.named_schedule is not None:
+        if self.has_modelled_base or self.graph is None or self.named_schedule is not None:
             graphs = () if self.matrix is not None else graphs_of_method(self.algorithm)
             return tuple(graph for graph in graphs if graph.n == self.worker_count)
         graphs = self.load_graphs(self.worker_count)

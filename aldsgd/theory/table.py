@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 from aldsgd.theory.description import method_title
 from aldsgd.theory.leader_verdicts import LEADER_ROWS
-from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.verdicts import Check
 from aldsgd.tracking.certified import edits
@@ -70,7 +69,7 @@ def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Ro
 def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
     check = checks[key]
     consequence = check.consequence if check.holds is False else ""
-    if consequence and key == "mixing_columns" and setting.leading != CORE:
+    if consequence and key == "mixing_columns" and setting.leader_options:
         consequence = f"{EXPECTED} with leaders. {consequence}"
     is_probed_push_sum = key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum
     is_push_sum = key == "w_rows" and setting.matrix is None and setting.reading.behaviour.weight

@@ -309,6 +309,7 @@ def test_the_description_has_the_values_that_train():
     assert method_title(setting) == "Halving with half_life = 200.0" and as_columns(setting)["w_n"] == "0 to 0.525"
     assert "w_N = 0 to 0.525, w_τ = 0.1, λ_N = 0, λ_τ = 0.2 over the run" in describe(setting)[2]
     assert describe(setting)[2].endswith("ω = 0.28 to 0.7")
+    assert method_title(Setting(method=Overshooting)) == "Overshooting"
 
 
 def test_a_changed_attribute_gives_the_checks_of_a_new_method():
