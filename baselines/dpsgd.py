@@ -51,6 +51,7 @@ class DPSGD(Algorithm):
     #: The weights that it has because the user named none; None if they are the user's.
     default_weights: str | None = None
     alpha_rule = "nonzero"
+    alphas: tuple[float, ...]
 
     def __init__(
         self,
@@ -65,7 +66,7 @@ class DPSGD(Algorithm):
         checked_choice("form", form, FORMS)
         if weights is not None:
             checked_choice("weights", weights, WEIGHTS)
-        self.first, self.alphas, self.schedule = form == "combine_while_adapt", [], None
+        self.first, self.alphas, self.schedule = form == "combine_while_adapt", (), None
         self.alpha_rule, is_schedule = alpha_rule, isinstance(graphs, Schedule)
         if is_schedule and (weights == "metropolis" or matrix is not None or rotation is not None):
             raise ConfigError(f"{graphs.name} has its own weights and order; leave these arguments out")
@@ -95,9 +96,9 @@ class DPSGD(Algorithm):
         """Mix with "equal" or "metropolis" weights on every graph."""
         note_argument(self, "weights", weights)
         if weights == "metropolis":
-            self.alphas, rules = [], [Metropolis()] * len(self.graphs)
+            self.alphas, rules = (), [Metropolis()] * len(self.graphs)
         else:
-            self.alphas = [equal_weight_alpha(graph.laplacian, self.alpha_rule) for graph in self.graphs]
+            self.alphas = tuple(equal_weight_alpha(graph.laplacian, self.alpha_rule) for graph in self.graphs)
             rules = [Gossip(alpha) for alpha in self.alphas]
         exchanges = [Exchange(Pairs(g.matchings), rule) for g, rule in zip(self.graphs, rules, strict=True)]
         self.steps = [self.around(exchange) for exchange in exchanges]
@@ -131,7 +132,7 @@ class DPSGD(Algorithm):
         return self.steps[k]
 
     def description(self):
-        return {"alpha": self.alphas} if self.alphas else {}
+        return {"alpha": [*self.alphas]} if self.alphas else {}
 
 
 class ReleasedDPSGD(Algorithm):

@@ -133,6 +133,6 @@ def _stated_labels(names: Sequence[str], standard_names: Sequence[str]) -> list[
 def fingerprint(splits: Sequence[Split], orders: Sequence[np.ndarray] | None = None) -> str:
     """Return a short hash of all images and labels, in these orders or else as they are."""
     digest = hashlib.sha256()
-    for split, order in zip(splits, orders or [slice(None)] * len(splits), strict=True):
+    for split, order in zip(splits, orders or [np.arange(len(each.labels)) for each in splits], strict=True):
         digest.update(split.checksums[order].tobytes() + split.labels[order].astype("<i8").tobytes())
     return digest.hexdigest()[:16]
