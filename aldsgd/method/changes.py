@@ -77,8 +77,8 @@ class MethodHistory:
         changes: A hash of the later changes and their steps, or "" without any.
     """
 
-    def __init__(self, method: Any) -> None:
-        self.first, self.changes, self._last = _snapshot(method), "", dict(named_arguments(method))
+    def __init__(self, method: Any, changes: str = "") -> None:
+        self.first, self.changes, self._last = _snapshot(method), changes, dict(named_arguments(method))
 
     def note(self, method: Any, step: int) -> None:
         """Note the arguments with which a step was taken."""

@@ -286,9 +286,9 @@ class Trainer:
             raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
         common = {"checkpoint_every": None if folder is None else every, "a deadline": deadline is not None}
         store, rows = self._start(folder, common)
+        self.history = history = self.history or MethodHistory(self.algorithm)
         if rows:
             on_record(rows)
-        self.history = history = self.history or MethodHistory(self.algorithm)
         epochs = self.settings.epochs
         with (
             CodeWatch(self.algorithm, self.constants) as self._watch,
@@ -432,6 +432,7 @@ class Trainer:
             "cpu_layout": [self.network.size, self.threads] if on_cpu else None,
             "sources": sorted({*self.earlier_sources, project_digest()}),
             **self.stepper.progress(),
+            **({"method_changes": self.history.changes} if self.history and self.history.changes else {}),
             **({"mid_epoch": asdict(mid_epoch)} if mid_epoch else {}),
         }
 
@@ -444,6 +445,8 @@ class Trainer:
         self.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
         self.earlier_sources = [str(digest) for digest in progress.get("sources", ["unknown"])]
         self.stepper.restore(progress)
+        if "method_changes" in progress and self.history is None:  # the program may not repeat them
+            self.history = MethodHistory(self.algorithm, changes=f"{progress['method_changes']}, resumed")
         # Up to version 0.6, checkpoints name no engine. Those runs had the one that every run begins with.
         engine = str(progress.get("cpu_engine", self.workers.engine))
         if engine in ENGINES and self.workers.device.type == "cpu":

@@ -110,6 +110,17 @@ def test_a_run_that_is_changed_on_its_way_is_kept_apart(data, record):
     assert record(extend(shorter, 1)) == second and "method_changes" not in record(shorter)
 
 
+def test_a_run_that_was_changed_before_its_checkpoint_stays_apart(data, record, tmp_path):
+    def run(**changes):
+        method = ALDSGD(DPSGD(ring(4)))
+        trainer = Trainer(method, for_data("logistic", data), data, Settings(epochs=3, lr=0.1))
+        change = lambda rows: [setattr(method, *each) for each in changes.items()]  # noqa: E731
+        return trainer.run(change, checkpoints=tmp_path / "kept", checkpoint_every=2)
+
+    whole, resumed = run(p1=0.0), run()
+    assert resumed.trainer.begun == 2 and record(resumed)["method_changes"] != record(whole)["method_changes"]
+
+
 def test_a_checkpoint_knows_a_value_that_acts_only_later(data, tmp_path):
     def trainer(method):
         return Trainer(method, for_data("logistic", data), data, Settings(epochs=2, lr=0.1))
