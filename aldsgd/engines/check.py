@@ -86,7 +86,9 @@ def compare_with_loop(
     # On a CPU, the loop over all workers would take too long.
     compared = list(everyone) if workers.device.type == "cuda" else sorted({0, everyone[-1]})
     tolerance, noise = tolerance_of(workers.arithmetic.precision), ROUNDING[workers.arithmetic.precision]
-    run_loop = partial(_run_loop, workers, compared, batch, decay=decay, copies=copies)
+    # One worker tells the effect of rounding well enough for limits that are capped.
+    perturbed = compared if copies is None else compared[:1]
+    run_loop = partial(_run_loop, workers, batch=batch, decay=decay, copies=copies)
 
     def run_engine(t: int) -> Tensor:
         if step:
@@ -107,7 +109,7 @@ def compare_with_loop(
                 run_engine(BATCHES)
         for t in range(BATCHES if copies is None else 1):
             _move_parameters(workers, original)
-            expected = run_loop(t)
+            expected = run_loop(compared, t)
             workers.gradients.fill_(torch.nan)  # so that the loop's gradients cannot pass for the engine's
             with _lent(workers, everyone):
                 actual = _read_results(workers, compared, run_engine(t))
@@ -118,7 +120,8 @@ def compare_with_loop(
             limits = torch.full_like(sizes, tolerance)
             if (sizes > limits).any():
                 _move_parameters(workers, original, noise=noise)
-                effects_of_rounding.append(_relative_differences(run_loop(t), expected))
+                exact = {name: values[: len(perturbed)] for name, values in expected.items()}
+                effects_of_rounding.append(_relative_differences(run_loop(perturbed, t), exact))
                 limits += MARGIN * torch.stack(effects_of_rounding).amax(dim=0)
                 limits.clamp_(max=torch.inf if copies is None else LOOSEST_LIMIT)
             if (sizes <= limits).all():
@@ -141,7 +144,7 @@ def _move_parameters(workers: Workers, original: Tensor, *, noise: float = 0.0) 
 
 
 def _run_loop(
-    workers: Workers, compared: list[int], batch: Batch, t: int, *, decay: float, copies: Tensor | None
+    workers: Workers, compared: list[int], t: int, *, batch: Batch, decay: float, copies: Tensor | None
 ) -> Results:
     inputs, targets = (part if copies is None else part[:, : int(copies.max()) + 1] for part in batch(t))
     with _lent(workers, compared), workers.arithmetic.flags():

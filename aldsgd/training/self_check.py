@@ -41,7 +41,8 @@ def check_passes(passes: Passes, graph: Callable[[int], None] | None = None, *, 
         passes.load(0)
 
     def batch(t: int, samples: slice | Tensor = slice(None)) -> tuple[Tensor, Tensor]:
-        return passes.fetch(passes.plan.each(lambda part: part[..., samples]), passes.position.fill_(t % passes.steps))
+        plan = passes.plan and passes.plan.each(lambda part: part[..., samples])
+        return passes.fetch(plan, passes.position.fill_(t % passes.steps))
 
     def step(t: int) -> Tensor:
         passes.position.fill_(t % passes.steps)
