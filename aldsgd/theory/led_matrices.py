@@ -92,7 +92,7 @@ def _draw(run: RunningStep, rng: np.random.Generator) -> Draw:
 def _collect_sample(
     run: RunningStep, timeline: Timeline, phase: Phase, extremes: Collection[int], rng: np.random.Generator
 ) -> LedPhase:
-    steps, overshoots = phase.steps, {}
+    steps, overshoots = phase.steps, dict[int, float]()
 
     def draw_matrix(t: int) -> np.ndarray:
         matrix = run(t, _draw(run, rng)).of_models

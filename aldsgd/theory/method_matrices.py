@@ -144,7 +144,7 @@ class Reading:
     def led_phases(self) -> list[LedPhase] | str:
         """The matrices that random losses give in each phase, or the reason why there are none."""
         totals = {t: sum(values) for t, values in reversed(self.coefficients.items())}
-        extremes = [choose(totals, key=totals.__getitem__) for choose in (min, max) if totals]
+        extremes = [min(totals, key=totals.__getitem__), max(totals, key=totals.__getitem__)] if totals else []
         return self.behaviour.obstacle or collect_matrices(self.runner(self.behaviour), self.timeline, extremes)
 
     @cached_property
