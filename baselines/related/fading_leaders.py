@@ -5,7 +5,7 @@ coefficients decay with the learning rate.
 
 with S_N the neighbour whose model, as it arrives, has the smallest loss on the next mini-batch of whoever hears it,
 the worker itself among them. While the rate is as it was named the coefficients are those of AL-DSGD's released order;
-as it falls the method becomes its core, whose mean no leader moves (``experiments.shared.theory.fading``). Nothing is
+as it falls the method becomes its core, whose mean no leader moves. Nothing is
 sent but the models; a worker takes one forward pass for each that it judges. docs/findings.md has its results.
 """
 
