@@ -79,7 +79,10 @@ class MixingSequence(NamedTuple):
 def digest(matrix: np.ndarray, decimals: int = 12) -> bytes:
     """Return a key that is the same for matrices with the same edges and equal decimals."""
     used = matrix != 0
-    weights = matrix[used].round(decimals) + 0.0  # which turns -0.0 into 0.0
+    weights = matrix[used]
+    # Rounding would make fading weights equal, and so show a period that the schedule does not have.
+    is_tiny = np.abs(weights) < 10.0 ** (1 - decimals)
+    weights = np.where(is_tiny, weights, weights.round(decimals))
     return hashlib.sha1(np.packbits(used).tobytes() + weights.tobytes(), usedforsecurity=False).digest()
 
 

@@ -302,7 +302,7 @@ def test_a_function_of_the_step_is_judged_over_the_whole_run(at, holds, text):
 
 
 def test_a_probe_whose_weights_change_gets_no_rate():
-    rate = check_assumptions(matrix=ProbeResult(np.array([fading(t**0.5) for t in range(1024)])))["base_rate"]
+    rate = check_assumptions(matrix=ProbeResult(np.array([fading(t) for t in range(1024)])))["base_rate"]
     assert rate.holds is None and "changes over time" in rate.value
 
 
