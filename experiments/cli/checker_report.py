@@ -228,6 +228,7 @@ def _compare(measured: np.ndarray, predicted: np.ndarray | None) -> str:
         is_zero.any()
     )
     if predicted is not None:
-        ratio = np.median(measured[~is_zero] / np.maximum(predicted[~is_zero], ROUNDING))
+        ratios: np.ndarray = measured / predicted.clip(min=ROUNDING)
+        ratio = np.median(ratios[~is_zero])
         sentences.append(f"The median ratio of the measured to the predicted value is {ratio:.2g}.")
     return " ".join(sentences)

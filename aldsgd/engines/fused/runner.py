@@ -210,7 +210,7 @@ class TrainStretch(torch.autograd.Function):
         output = trunk.forward(ctx.parameters, x)
         # Only a ReLU needs the values of the output. Without one, the model may overwrite them.
         ctx.save_for_backward(output if trunk.ends_with_relu else output.data)
-        output, ctx.positions = nn.functional.max_pool2d_with_indices(output, 2) if pools else (output, None)
+        output, ctx.positions = nn.functional.max_pool2d_with_indices(output, (2, 2)) if pools else (output, None)
         return output
 
     @staticmethod
