@@ -24,6 +24,7 @@ LAYERS = [
     ["aldsgd.tracking", "aldsgd.support.pool"],
     ["aldsgd.records"],
     ["aldsgd.files"],
+    ["aldsgd.plots.widths", "aldsgd.plots.sheets", "aldsgd.plots.leaders"],  # a Result draws who leads
     ["aldsgd.data"],
     ["aldsgd.graphs"],
     ["aldsgd.method", "aldsgd.graphs.schedules"],

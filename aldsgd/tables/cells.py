@@ -62,6 +62,7 @@ class Table(NamedTuple):
         to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
         secondary: The columns that are left out, like those of single workers, in one column of a two-column page.
         notes: Details that stand below the table, so that its caption can be short.
+        rule_above: The index of a row that LaTeX separates from the earlier ones by a rule.
     """
 
     caption: str
@@ -74,6 +75,7 @@ class Table(NamedTuple):
     to_plot: Sequence[str] = ()
     secondary: Sequence[str] = ()
     notes: str = ""
+    rule_above: int = 0
 
     @classmethod
     def of(

@@ -10,30 +10,19 @@ MODELS = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged 
 #: Title of a column -> its heading.
 HEADINGS = {
     "logical MB": "MB sent",
-    "MB in all": "MB sent",
     "modelled s": "modelled time (s)",
     "times D-PSGD's": "time relative to D-PSGD",
-    "times its synchronous form's": "gradients relative to its synchronous form",
-    "nats a character": "loss (nats per character)",
     "worst worker, statistics anew": "worst worker, re-estimated BatchNorm statistics",
     "mean worker, statistics anew": "mean worker, re-estimated BatchNorm statistics",
     "averaged model, mean of the workers' statistics": "averaged model, averaged BatchNorm statistics",
     "own best lr": "best learning rate",
     "by the rule before the runs": "verdict by the pre-registered rule",
-    "s, slow links": "time to the target, slow links (s)",
-    "s, unequal links": "time to the target, unequal links (s)",
-    "unequal links, less DiLoCo's s": "time on unequal links, minus DiLoCo (s)",
 }
 #: What a difference is taken to, as a title has it -> as the heading has it.
 REFERENCES = {
     "released schedule's": "the authors' schedule",
     "its core's": "its base algorithm",
     "its core's on the same graphs": "its base algorithm on the same graphs",
-    "itself without losses": "the same method without message loss",
-    "itself without delay": "the same method without delay",
-    "any age's": "leaders of any age",
-    "second draw's": "a second mini-batch",
-    "chance's": "a random leader",
     "D-PSGD's, mean over conditions": "D-PSGD, averaged over the conditions",
     "D-PSGD's, each at its best": "D-PSGD, each at its best learning rate",
 }

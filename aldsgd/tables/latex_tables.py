@@ -176,7 +176,7 @@ class Panel:
             for text, width in cells
         )
 
-    def tabular(self, rows: Sequence[Sequence[str]]) -> list[str]:
+    def tabular(self, rows: Sequence[Sequence[str]], rule_above: int) -> list[str]:
         gap = min(USUAL_GAP, (self.page_width - sum(self.widths.values())) // max(1, len(self.widths) - 1))
         sides = "".join(self.sides[position] for position in self.widths)
         lines = [
@@ -187,6 +187,7 @@ class Panel:
             r"\midrule",
         ]
         for number, row in enumerate(rows):
+            lines += [r"\midrule"] * (0 < number == rule_above)
             if is_heading(row):
                 text = rf"\textbf{{{self._cell(row[0][2:-2], int(self.page_width / BOLD))}}}"
                 lines += [r"\addlinespace"] * bool(number)
@@ -226,7 +227,7 @@ def make_panels(
 
 
 def split_pages(
-    panels: Sequence[Panel], rows: Sequence[Sequence[str]], caption_height: float, page_height: float
+    panels: Sequence[Panel], rows: Sequence[Sequence[str]], caption_height: float, page_height: float, rule_above: int
 ) -> Iterator[list[str]]:
     """Yield the contents of each float. A panel is broken only if it is higher than a page."""
     page: list[str] = []
@@ -242,7 +243,7 @@ def split_pages(
                 end, room = end + 1, room - heights[end]
             if start + 1 < end < len(rows) and is_heading(rows[end - 1]):
                 end -= 1
-            page += [r"\medskip"] * bool(page) + panel.tabular(rows[start:end])
+            page += [r"\medskip"] * bool(page) + panel.tabular(rows[start:end], rule_above - start)
             start = end
     yield page
 
@@ -298,7 +299,8 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont"
     title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
     notes_height = LINE_HEIGHT * math.ceil(1.1 * text_width(table.notes) / width)
-    pages = [*split_pages(panels, rows, caption_height, (COLUMN_HEIGHT if in_column else PAGE_HEIGHT) - notes_height)]
+    height = (COLUMN_HEIGHT if in_column else PAGE_HEIGHT) - notes_height
+    pages = [*split_pages(panels, rows, caption_height, height, table.rule_above)]
     pages[-1] += [r"\smallskip", rf"\raggedright {escape(table.notes)}\par"] if table.notes else []
     floats = []
     for number, page in enumerate(pages):

@@ -116,7 +116,7 @@ class Result:
 
         The graph shows the mean of the run, and a heat map shows its course. Raises ConfigError without leaders.
         """
-        from aldsgd.records.leader_figure import draw_leaders
+        from aldsgd.plots.leaders import draw_leaders
 
         run = self.as_run()
         return draw_leaders([(run.meta["extra"]["label"], run)])

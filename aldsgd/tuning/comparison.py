@@ -85,14 +85,11 @@ class Comparison:
             style.lay_out(figure := plot_tuned(self.scores.search, self.runs))
         return figure
 
-    def plot_leaders(self, *names: str) -> "Figure":
+    def plot_leaders(self, *names: str, width: float = PAGE_WIDTH) -> "Figure":
         """Draw who leads in the final runs of AL-DSGD and its variants. ``names`` select a method or a problem."""
-        from aldsgd.records.leader_figure import draw_leaders
+        from aldsgd.tuning.figure import plot_who_leads
 
-        keys = [each.key for each in self.scores.search.contenders if {*names} <= {each.label, each.problem}]
-        if not keys:
-            raise ConfigError(f"{brief(names)} is not one method and problem of: {', '.join(self.runs)}")
-        return draw_leaders([(key, run) for key in keys for run in self.runs.get(key, {}).values()])
+        return plot_who_leads(self.scores.search, self.runs, names, _checked_width(width))
 
     def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
         r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
@@ -102,24 +99,24 @@ class Comparison:
         """Write the files that the command writes, and return their paths.
 
         NAME.tex is the table, NAME.search.tex has the ranges and the chosen values, and NAME.csv all numbers.
-        NAME.pdf and NAME.leaders.pdf are the figures.
+        NAME.pdf and NAME.leaders.pdf are the figures, each with a PNG file and a caption.
         """
         from aldsgd.plots import sheets, style
-        from aldsgd.tuning.figure import plot_tuned
 
         stem = user_path(name)
         stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
-        with sheets.sheet(_checked_width(width)):
-            figures = style.save(plot_tuned(self.scores.search, self.runs), stem)
+        drawn = {stem: self.plot(width)}
         with suppress(ConfigError):  # no method has leaders, or too many have
-            figures += [write_output(Path(f"{stem}.leaders.pdf"), style.render(self.plot_leaders(), ".pdf"))]
+            drawn[Path(f"{stem}.leaders")] = self.plot_leaders(width=width)
+        with sheets.sheet(width):
+            files = [file for name, each in drawn.items() for file in write_beside(name, style.save(each, name), {})]
         texts = {
             ".tex": self.to_latex(width, label=stem.name),
             ".search.tex": to_latex(search_table(self.scores, self.runs), f"{stem.name}.search", width_beside(width)),
             ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
             ".trials.csv": to_csv(trials_table(self.scores)),
         }
-        return write_beside(stem, figures, texts)
+        return files + [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]
 
     def __repr__(self) -> str:
         return "\n\n".join(to_markdown(table(self.scores, self.runs)) for table in (main_table, search_table))
@@ -238,7 +235,7 @@ def compare(
         rank_by: Whose final metric ranks the trials: the "mean" or "worst" worker's, or the "averaged" model's. A trial
             that diverges with any seed loses.
         folder: A results folder that stores each finished run. A later call trains only the runs that it lacks, and
-            those whose code, data or settings have changed.
+            those whose code, data or settings have changed. It does not reuse the command's runs, nor the reverse.
         jobs: Train so many runs at once, each on one thread, so that the results do not depend on this number. By
             default, one run at a time uses all threads, which can round differently.
         allow_disconnected: Accept graphs on which the workers cannot reach consensus.

@@ -1,4 +1,4 @@
-"""The figure of a tuned comparison: the training curves, and the final gains, which are too small to show in them."""
+"""The figures of a tuned comparison: the training curves with the final gains, and who leads."""
 
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -9,8 +9,10 @@ from matplotlib.figure import Figure
 
 from aldsgd.plots import source_data, style
 from aldsgd.plots.curves import aligned_curves, curve_looks, diverged, record_source, tested_on
+from aldsgd.plots.leaders import draw_leaders
 from aldsgd.plots.looks import Look
 from aldsgd.plots.sheets import narrow
+from aldsgd.support.errors import ConfigError, amount, brief
 from aldsgd.tables.curves import Quantity
 from aldsgd.tables.headings import MODELS
 from aldsgd.tuning.search import Contender, FinalRuns, Search
@@ -57,7 +59,7 @@ def plot_tuned(search: Search, runs: FinalRuns) -> Figure:
         _plot_gains(
             axes, panels, {label: other for label, other in references.items() if label in looks}, runs, quantity, looks
         )
-        axes.set_title(style.verbatim(title))
+        axes.set_title(style.verbatim(title.replace(" ", "\n", 1) if narrow() else title))
 
     whose = f" of the {MODELS[search.rank_by]}" * (len(problems) > 1)
     drawn = (
@@ -72,6 +74,19 @@ def plot_tuned(search: Search, runs: FinalRuns) -> Figure:
     style.legend(figure, list(legend), note=notes, shown=legend.__getitem__)
     style.caption(figure, style.verbatim(f"{describe_budget(search)} {describe_setting(search, runs)}"))
     source_data.letter_panels(figure)
+    return figure
+
+
+def plot_who_leads(search: Search, runs: FinalRuns, names: Sequence[str], width: float) -> Figure:
+    """Return the figure of who leads, for the contenders whose method and problem include the ``names``."""
+    selected = [each for each in search.contenders if {*names} <= {each.label, each.problem}]
+    if not selected:
+        raise ConfigError(f"{brief(names)} is not one method and problem of: {', '.join(runs)}")
+    titles = {each.key: ": ".join(filter(None, (each.label, each.problem))) for each in selected}
+    figure = draw_leaders([(titles[key], run) for key in titles for run in runs.get(key, {}).values()], width)
+    shown = "followers of each worker as the loss leader and as the degree leader, on the graph and by epoch"
+    style.caption(figure, f"{shown}; means over {amount(len(search.seeds), 'seed')}")
+    style.caption(figure, style.verbatim(describe_setting(search, runs)))
     return figure
 
 
@@ -92,7 +107,8 @@ def _plot_curves(
     # The first epochs would take up the axis, and leave the methods no room to differ.
     if late_values and (margin := 0.08 * np.ptp(late_values)):
         axes.set_ylim(min(late_values) - margin, max(late_values) + margin)
-    axes.set(title=style.verbatim(panel.title), ylabel=style.verbatim(quantity.label))
+    whose = "" if panel.title == MODELS[panel.model] else f"{MODELS[panel.model]}'s\n"
+    axes.set(title=style.verbatim(panel.title), ylabel=style.verbatim(whose + quantity.label))
     style.epoch_axis(axes)
     return last_values
 

@@ -39,6 +39,8 @@ _NOT_CHANGES = {
 
 #: Name of an option or a tunable setting -> one value, a list of values to try, or a ``Range``.
 Given = Mapping[str, Any]
+#: The name of each problem -> the settings in which it differs from the others.
+Problems = dict[str, dict[str, Any]]
 
 
 def parse_method(name: str) -> tuple[Method, dict[str, Any]]:
@@ -198,7 +200,7 @@ def value_name(setting: str, value: Any) -> str:
     return f"{value} {setting}" if setting in ("workers", "epochs") else f"{setting}={format_value(value)}"
 
 
-def combine_problems(axes: Mapping[str, Mapping[str, Any]]) -> dict[str, dict[str, Any]]:
+def combine_problems(axes: Mapping[str, Mapping[str, Any]]) -> Problems:
     """Return the name and the settings of each combination of values, given setting -> name of a value -> value."""
     settings = sorted(axes, key=lambda name: (name != "graph", name != "workers", name))
     if empty := [name for name in settings if not axes[name]]:
@@ -219,7 +221,7 @@ def plan_search(
     tuning_seeds: Sequence[int],
     seeds: Sequence[int],
     rank_by: str = "mean",
-    problems: Mapping[str, Given] | None = None,
+    problems: Problems | None = None,
 ) -> Search:
     """Return the search of a comparison. Raises ConfigError.
 

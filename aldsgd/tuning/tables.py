@@ -28,6 +28,8 @@ from aldsgd.tuning.search import (
 WORKERS = ("mean", "worst")
 #: The most characters in the note below a table of results.
 MAX_NOTE = 300
+#: So few values say little about their range, and are listed in its place.
+MOST_LISTED = 3
 #: What stands in the place of the results of a method whose trials all diverged.
 _DIVERGED = "diverged"
 _Line = dict[str, Cell | str]
@@ -44,8 +46,11 @@ def gain(runs: FinalRuns, contender: Contender, other: Contender, model: str) ->
 
 def _describe_options(contender: Contender) -> Iterator[str]:
     for name, axis in contender.space.items():
-        values = f"from {axis}" if isinstance(axis, Range) else f"in {{{', '.join(map(format_value, axis))}}}"
-        yield f"{symbol(name)} {values}"
+        tried = [*dict.fromkeys(format_value(point[name]) for point in contender.points if name in point)]
+        if isinstance(axis, Range) and len(tried) > MOST_LISTED:
+            yield f"{symbol(name)} drawn from {axis}"
+        else:
+            yield f"{symbol(name)} in {{{', '.join(tried)}}}" if tried[1:] else f"{symbol(name)}={tried[0]}"
     fixed = shareable(contender.fixed)
     if "matcha" in (contender.method, contender.core) and "budget" not in contender.space:
         fixed.setdefault("budget", discovery.method("matcha").defaults["budget"])
@@ -53,7 +58,7 @@ def _describe_options(contender: Contender) -> Iterator[str]:
 
 
 def describe_spaces(search: Search) -> Iterator[str]:
-    """Yield a sentence for each group of methods that have the same ranges or fixed values of some options."""
+    """Yield a sentence for each group of methods whose trials have the same values of some options."""
     owners: dict[str, list[str]] = {}
     for contender in search.methods:
         for text in _describe_options(contender):
@@ -87,7 +92,8 @@ def describe_setting(search: Search, runs: FinalRuns) -> str:
         {describe_split([record]) for record in records},
     ]
     shared = [describe_runs(configs), *(part.pop() for part in parts if len(part) == 1), *search.changed]
-    return f"Setting: {', '.join(shared)}."
+    skew = "Dir(α) is a Dirichlet split of the labels with concentration α. " * ("Dir(" in str([*search.problems]))
+    return f"{skew}Setting: {', '.join(shared)}."
 
 
 def _make_table(caption: str, lines: list[_Line], **fields: Any) -> Table:
@@ -109,20 +115,17 @@ def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[_L
         if (lost := [key for key in scores.by_key if key not in runs])
         else "",
     ]
-    note = f"{_describe_ranking(search)} {describe_setting(search, runs)}"
+    note = (
+        f"Trials are ranked by the {MODELS[search.rank_by]} on {search.validation:,} held-out training samples, with "
+        f"{amount(len(search.tuning_seeds), 'seed')} that no final run uses. {describe_setting(search, runs)}"
+    )
     return _make_table(
         " ".join(filter(None, caption)),
         lines,
         title="Tuned methods",
         notes=shorten(note, MAX_NOTE, placeholder=" ..."),
+        rule_above=len(search.methods),
         **fields,
-    )
-
-
-def _describe_ranking(search: Search) -> str:
-    return (
-        f"Trials are ranked by the {MODELS[search.rank_by]} on {search.validation:,} held-out training samples, with "
-        f"{amount(len(search.tuning_seeds), 'other seed')}."
     )
 
 

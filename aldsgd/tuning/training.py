@@ -4,6 +4,7 @@ import hashlib
 import inspect
 import json
 import pickle
+import sys
 import uuid
 import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -188,28 +189,27 @@ def train_comparison(
         methods[job.contender.label] = setup.entry, setup.method_of(job)
     of_method, shared = identity.method_fields(methods), identity.shared_fields(first.build, first.data, first.loss)
 
-    with bar(len(trials) + len(search.seeds) * len(search.contenders), "run", progress) as shown:
-
-        def runs_of(planned: Sequence[Job], setups: Mapping[str, Setup], **further: int) -> list[Run]:
-            keys, tasks = [], dict[str, _Task]()
-            for job in planned:
-                setup = setups[job.contender.key]
-                config = without_folders(shared | of_method[job.contender.label] | setup.record(job) | further)
-                keys.append(key(config))
-                tasks[keys[-1]] = setup, job, json.loads(canonical(config))
-            runs = first.store.found(tasks.keys()) if first.store else {}
-            missing = [task for each, task in tasks.items() if each not in runs]
-            if missing and first.store:
-                first.store.check_writable()
-            for _ in range(len(keys) - len(missing)):
-                shown.update()
+    def runs_of(stage: str, planned: Sequence[Job], setups: Mapping[str, Setup], **further: int) -> list[Run]:
+        keys, tasks = [], dict[str, _Task]()
+        for job in planned:
+            setup = setups[job.contender.key]
+            config = without_folders(shared | of_method[job.contender.label] | setup.record(job) | further)
+            keys.append(key(config))
+            tasks[keys[-1]] = setup, job, json.loads(canonical(config))
+        runs = first.store.found(tasks.keys()) if first.store else {}
+        if runs:
+            print(f"{stage}: {len(runs)} of {len(tasks)} runs are reused from the folder", file=sys.stderr)
+        missing = [task for each, task in tasks.items() if each not in runs]
+        if missing and first.store:
+            first.store.check_writable()
+        with bar(len(missing), "run", progress and bool(missing)) as shown:
             for run in _train_all(missing, jobs, token):
                 runs[run.key] = run
                 shown.update()
-            return [_with_commands_name(runs[each], job) for each, job in zip(keys, planned, strict=True)]
+        return [_with_commands_name(runs[each], job) for each, job in zip(keys, planned, strict=True)]
 
-        scores = Scores.of(search, runs_of(trials, on_validation, validation=search.validation))
-        return scores, scores.arrange(runs_of(search.final_jobs(scores.chosen), setups))
+    scores = Scores.of(search, runs_of("search", trials, on_validation, validation=search.validation))
+    return scores, scores.arrange(runs_of("final runs", search.final_jobs(scores.chosen), setups))
 
 
 def _with_commands_name(run: Run, job: Job) -> Run:

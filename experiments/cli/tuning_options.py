@@ -2,7 +2,7 @@
 
 import argparse
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -14,7 +14,7 @@ from aldsgd.support.paths import expand_arguments
 from aldsgd.tables.headings import MODELS
 from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from aldsgd.tuning import planning
-from aldsgd.tuning.planning import DEFAULT_TRIALS, FINAL_SEEDS, ON_MATCHA, TUNABLE, TUNING_SEEDS
+from aldsgd.tuning.planning import DEFAULT_TRIALS, FINAL_SEEDS, ON_MATCHA, TUNABLE, TUNING_SEEDS, Problems
 from aldsgd.tuning.search import Search
 from experiments.cli.graph_option import complete_graph_options
 from experiments.cli.sweep_options import take_axes
@@ -46,13 +46,6 @@ class NamedMethod(NamedTuple):
     entry: Method
     config: RunConfig
     given: dict[str, Any]
-
-
-class Problem(NamedTuple):
-    """The typed values of the settings in which the problems differ, and each of ``--methods`` with these values."""
-
-    values: dict[str, str]
-    methods: Sequence[NamedMethod]
 
 
 def _split_methods(words: Sequence[str]) -> list[tuple[str, Typed]]:
@@ -198,8 +191,8 @@ def _configure(options: Namespace, name: str, own: Typed, searched: Typed) -> tu
     return NamedMethod(entry, config, given | single), foreign
 
 
-def read_problems(options: Namespace) -> dict[str, Problem]:
-    """Return the problems by name. An option of the command goes to the methods that have it. Raises ConfigError."""
+def read_problems(options: Namespace) -> tuple[Problems, list[list[NamedMethod]]]:
+    """Return the problems, and the methods of each. An option goes to the methods that have it. Raises ConfigError."""
     if options.method or options.extend:
         raise ConfigError(f"--methods cannot be combined with {'--method' if options.method else '--extend'}")
     if options.worker_lr:
@@ -211,16 +204,16 @@ def read_problems(options: Namespace) -> dict[str, Problem]:
     searched, axes = _take_searched(options, method_options)
     problems = planning.combine_problems({name: _name_values(name, texts) for name, texts in axes.items()})
     typed = vars(options) | {"validation": None, "method_options": method_options, "sweepable": ()}
-    found = {}
-    for problem, values in problems.items():
+    found = []
+    for values in problems.values():
         shared = Namespace(**typed | values)
         if "dirichlet_alpha" in values and read_fields(shared, RunConfig)["dirichlet_alpha"] is None:
             shared.split = None
         if shared.graph:
             complete_graph_options(shared)
-        found[problem] = Problem(values, _read_methods(shared, named, searched))
+        found.append(_read_methods(shared, named, searched))
         options.data = shared.data
-    return found
+    return problems, found
 
 
 def _read_methods(options: Namespace, named: Sequence[tuple[str, Typed]], searched: Typed) -> list[NamedMethod]:
@@ -233,23 +226,23 @@ def _read_methods(options: Namespace, named: Sequence[tuple[str, Typed]], search
     return list(methods)
 
 
-def read_search(options: Namespace, problems: Mapping[str, Problem], execution: Execution) -> Search:
+def read_search(options: Namespace, problems: Problems, by_problem: list[list[NamedMethod]], how: Execution) -> Search:
     """Return the search that a command line asks for. Raises ConfigError."""
     from experiments.running.samples import samples_of  # only here, since it loads torch
 
-    methods = next(iter(problems.values())).methods
-    by_size = {each.methods[0].config.train_images: each.methods[0].config for each in problems.values()}
+    methods = by_problem[0]
+    by_size = {own[0].config.train_images: own[0].config for own in by_problem}
     optimizer = options.optimizer or RunConfig.optimizer  # the first method may have its own
     search = planning.plan_search(
         [(method.entry, method.given) for method in methods],
         methods[0].config.but(optimizer=optimizer, **OPTIMIZER_DEFAULTS[optimizer]),
-        samples=min(len(samples_of(config, execution).train_targets) for config in by_size.values()),
+        samples=min(len(samples_of(config, how).train_targets) for config in by_size.values()),
         trials=options.num_trials,
         validation=read_fields(Namespace(validation=options.validation), RunConfig).get("validation"),
         tuning_seeds=options.tuning_seeds or TUNING_SEEDS,
         seeds=options.seeds,
         rank_by=options.rank_by or "mean",
-        problems={name: problem.values for name, problem in problems.items()},
+        problems=problems,
     )
     for method, contender in zip(methods, search.methods, strict=True):
         for chosen in contender.options:  # an invalid value is rejected before any other is trained

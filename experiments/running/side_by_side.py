@@ -83,7 +83,7 @@ def _pooled(entries: list[Planned], forecast: Forecast, started: float | None) -
     def on_note(task: tuple, note: Pace | Warning | str) -> None:
         nonlocal printed_at
         if isinstance(note, Warning):
-            warnings.showwarning(note, type(note), "", 0)
+            warnings.warn(note, stacklevel=1)
         elif isinstance(note, str):
             forecast.say(f"{named(task)}: {note}")
         else:

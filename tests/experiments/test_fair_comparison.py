@@ -23,7 +23,7 @@ from aldsgd.training.options import TrainingOptions
 from aldsgd.tuning.planning import combine_problems, parse_method, plan_search
 from aldsgd.tuning.search import Scores
 from aldsgd.tuning.spaces import draw_points
-from aldsgd.tuning.tables import main_table, search_table
+from aldsgd.tuning.tables import describe_spaces, main_table, search_table
 from baselines.discovery import entry_of_class
 from experiments import run
 from experiments.running.configuration import RunConfig
@@ -212,7 +212,7 @@ def test_the_table_pairs_each_method_with_the_first_and_a_variant_with_al_dsgd(t
     assert frame.loc["Cooled", [*comparison.chosen["Cooled"]]].to_dict() == comparison.chosen["Cooled"]
     assert comparison.trials.query("chosen == 'yes'").index.tolist() == [3, 7, 11]
     for text in (repr(comparison), comparison._repr_html_()):
-        assert "best of 4 trials" in text and "Cooled: temperature from 0.01 to 1 (log scale)." in text
+        assert "best of 4 trials" in text and "Cooled: temperature in {" in text
         assert f"temperature={comparison.chosen['Cooled']['temperature']}" in text
     assert (figure := comparison.plot())._repr_png_().startswith(b"\x89PNG")
     assert [[*bars.lines[0].get_ydata()] for bars in figure.axes[2].containers] == [[12.5, 12.5], [25, 25]]
@@ -237,6 +237,16 @@ def test_several_problems_have_a_column_each_and_a_method_whose_trials_diverge_h
     assert "AL-DSGD (ring, IID)" not in comparison.chosen
     assert comparison.frame.loc[("ring, $100%", "Cooled"), "gain, mean, mean"] == 25
     assert comparison.save(tmp_path / "main") and r"ring, \$100\%" in (tmp_path / "main.tex").read_text()
+    assert "\\midrule\nCooled minus AL-DSGD" in comparison.to_latex()
+    assert comparison.plot().axes[0].get_ylabel().startswith("worst worker's")
+
+
+def test_a_search_of_few_trials_is_described_by_the_values_that_it_tries():
+    assert [*describe_spaces(planned("dpsgd", "aldsgd", trials=2))] == [
+        "All methods: lr in {0.4, 0.2}.",
+        "AL-DSGD: w_N=0.3, w_tau=0.1, lambda_N=0.2, lambda_tau=0.2.",
+    ]
+    assert "w_N drawn from 0 to 0.6" in " ".join(describe_spaces(planned("dpsgd", "aldsgd", trials=16)))
 
 
 def test_the_footnote_stays_short(tmp_path):
@@ -400,7 +410,7 @@ def test_each_method_of_the_command_has_its_own_values(tmp_path):
         ("matcha", 0.5, 0.2, 0.1, 0.05, 0.5, True),
         ("matcha", 1.0, 0.2, 0.1, 0.05, 0.5, True),
     }
-    assert ended.out.index("lambda_tau from 0 to 0.1") < ended.out.index("To fix an option") < ended.out.index("[1/")
+    assert ended.out.index("lambda_tau in {0.05, 0.075}") < ended.out.index("[1/")
     chosen, stored = re.findall("(?m)^  (--method .*)", ended.out), RunStore(tmp_path).stored_keys()
     assert len(chosen) == 2
     for options in chosen:

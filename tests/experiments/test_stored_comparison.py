@@ -3,6 +3,7 @@
 import fcntl
 import importlib
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -61,7 +62,7 @@ def notebook(monkeypatch):
     return lambda cell: exec(cell, vars(module)) or module
 
 
-def test_an_interrupted_comparison_trains_only_what_is_missing(digits, trained, tmp_path, monkeypatch):
+def test_an_interrupted_comparison_trains_only_what_is_missing(digits, trained, tmp_path, monkeypatch, capsys):
     arguments = [DPSGD, ALDSGD], "logistic", digits
     whole = compare(*arguments, **SMALL)
     with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
@@ -71,7 +72,8 @@ def test_an_interrupted_comparison_trains_only_what_is_missing(digits, trained, 
     for _ in range(2):
         resumed = compare(*arguments, **SMALL, folder=tmp_path)
         assert len(trained) == 6 + 6 and resumed.frame.equals(whole.frame) and resumed.trials.equals(whole.trials)
-    assert len(resumed.plot_leaders().subfigs) == 1 and resumed.plot_leaders("AL-DSGD")
+    assert re.findall(r"(\d of \d) runs are reused", capsys.readouterr().err) == ["3 of 4", "4 of 4", "2 of 2"]
+    assert len(resumed.plot_leaders().axes) == 4 + 1 and resumed.plot_leaders("AL-DSGD")
     with pytest.raises(ConfigError, match="D-PSGD, AL-DSGD"):
         resumed.plot_leaders("ALDSGD")
     assert read_results(tmp_path)["key"].nunique() == 6
@@ -174,7 +176,8 @@ def test_the_command_gives_the_main_table_of_the_library(tmp_path, monkeypatch):
     for suffix in (".tex", ".search.tex", ".csv", ".trials.csv"):
         assert tex.with_suffix(suffix).read_text().replace(tex.stem, "main") == Path(f"main{suffix}").read_text()
 
-    assert tex.with_suffix(".leaders.pdf").exists()
+    assert all(tex.with_suffix(f".leaders.{end}").exists() for end in ("pdf", "png", "caption.tex"))
+    assert "Dir(α) is a Dirichlet split" in repr(comparison)
     method, data = DPSGD(star(4)), load("digits")
     alone = train(
         method,

@@ -68,7 +68,7 @@ MEMBERS = {
     "ALDSGD": "loss_leader degree_leader coefficients_at",
     "Neighbours": "one_hot",
     "Algorithm": "step begin update",
-    "Comparison": "chosen frame trials plot to_latex save",
+    "Comparison": "chosen frame trials plot plot_leaders to_latex save",
     "Data": "from_arrays from_dataset shape to subset held_out",
     "DecentralizedOptimizer": "step observe averaged evaluate state_dict load_state_dict",
     "Result": "final frame plot averaged_model save save_run",

@@ -10,6 +10,7 @@ import torch
 
 import aldsgd
 from aldsgd import ALDSGD, DPSGD, ConfigError, Settings, Topology, Trainer, extend, load, plot_leaders, train
+from aldsgd.plots.leaders import draw_leaders
 from aldsgd.records.store import RunStore
 from aldsgd.training.resuming import checkpoint
 from aldsgd.workers import models
@@ -212,7 +213,7 @@ def test_the_figure_shows_followers_per_step_from_a_result_and_from_a_folder(tmp
     train(DPSGD(GRAPH), "mlp", digits(), **SETTINGS).save_run(tmp_path)
     for figure in (result.plot_leaders(), plot_leaders(tmp_path)):
         np.testing.assert_allclose(heat_maps(figure), expected)
-        _nodes, edges = figure.axes[0].collections
+        edges, _nodes = figure.axes[0].collections
         assert len(edges.get_segments()) == len(EDGES) and figure._repr_png_()
     assert aldsgd.read_results(tmp_path)["state_idle"].count() == 3 * N
 
@@ -225,6 +226,16 @@ def test_a_command_stores_the_log_and_the_graph(tmp_path):
     by_loss, by_degree = heat_maps(plot_leaders(tmp_path))
     assert by_loss.sum() * 2 == pytest.approx(np.mean([run.by_worker(COLUMNS[0])[:, -1].sum() for run in runs]))
     assert not by_degree.any(), "on a ring, every worker is its own degree leader"
+
+
+@pytest.mark.parametrize("width", [3.15, 7])
+def test_two_methods_on_four_problems_fit_a_page_and_share_a_scale(width):
+    runs = [trained(kind(DPSGD(GRAPH)))[0].as_run() for kind in (ALDSGD, Rested)]
+    figure = draw_leaders([(str(index), run) for index, run in enumerate(runs * 4)], width)
+    assert figure.get_figwidth() == width and figure.get_figheight() < 7.2
+    maps = [axes for axes in figure.axes if axes.get_ylabel() == "worker"]
+    assert {axes.collections[0].get_clim() for axes in maps} == {(0, np.max(heat_maps(figure)))}
+    assert all([*axes.get_yticks()] == [*range(N)] for axes in maps)
 
 
 def test_the_variant_of_the_guide_lets_the_leaves_of_a_star_lead(tmp_path, monkeypatch):
