@@ -79,7 +79,7 @@ def test_the_estimate_for_preset_mid_agrees_with_the_recorded_runs():
 
 def test_a_hint_names_the_devices_the_datasets_and_the_first_seed(benchmark):
     configs = [config.but(seed=seed) for config in (PAPER_CIFAR10, WRN) for seed in range(3)]
-    resnet, wrn = (5 + 78_125 * ms / 1000 * (1 + 40 * 9 * 10_000 / 3 / 10**7) for ms in (3, 120))
+    resnet, wrn = (5 + 78_125 * ms / 1000 * (1 + 2 * 40 * 9 * 10_000 / 3 / 10**7) for ms in (3, 120))
     parts = [roughly(seconds) for seconds in (3 * resnet, 3 * wrn, resnet + wrn, 2 * (resnet + wrn))]
     on_gpu, on_cpu = describe_cost(configs + configs).split(", or ")
     assert on_gpu == (

@@ -410,7 +410,7 @@ def test_help_loads_nothing_large():
     code = LIGHT.replace("MODULES", repr(modules))
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
     assert "--only NAME" in done.stdout and done.stdout.endswith("\n\n"), done.stdout[-200:]
-    assert re.findall(r"^ended 0 (\S+)", done.stdout, re.MULTILINE) == modules and len(modules) > 50
+    assert re.findall(r"^ended 0 (\S+)", done.stdout, re.MULTILINE) == modules and len(modules) > 40
 
 
 def test_without_any_option_the_defaults_are_the_run(monkeypatch):

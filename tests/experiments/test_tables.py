@@ -106,7 +106,7 @@ def test_caption_of_other_presets(tmp_path, preset, words):
 
 
 def test_only_the_paper_preset_on_its_data_is_called_the_papers(tmp_path, monkeypatch):
-    monkeypatch.setattr(sys.modules[__name__], "DATASET", "cifar10")
+    monkeypatch.setattr("tests.helpers.recorded_tables.DATASET", "cifar10")
     entry = record(tmp_path, "D-PSGD", 3, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
     write_experiment(tmp_path, "quickstart", "paper", [entry])
     assert "CIFAR-10, " in (caption := quickstart_table(tmp_path).caption)
