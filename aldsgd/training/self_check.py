@@ -14,8 +14,7 @@ from torch import Tensor
 from aldsgd.engines.check import compare_with_loop, tolerance_of
 from aldsgd.engines.loop import WARM_UP
 from aldsgd.support.errors import one_line
-from aldsgd.support.streams import torch_seed
-from aldsgd.support.streams import FIXED_SEED
+from aldsgd.support.streams import FIXED_SEED, torch_seed
 from aldsgd.training.gradients import SUMS, Passes
 from aldsgd.workers.evaluation import with_batch_that_fits
 from aldsgd.workers.flat_models import LARGE_MODEL, assign
@@ -64,9 +63,8 @@ def check_passes(passes: Passes, graph: Callable[[int], None] | None = None, *, 
                 arithmetic.precision = precision
             elif is_large and workers.deterministic and size % COPIES == 0 and size >= 4 * COPIES:
                 # The engine gets whole batches, in an irregular order. A failure here may be due to the copies.
-                later = torch.randperm(
-                    size - size // COPIES, generator=torch.Generator().manual_seed(torch_seed("self-check", FIXED_SEED))
-                )
+                generator = torch.Generator().manual_seed(torch_seed("self-check", FIXED_SEED))
+                later = torch.randperm(size - size // COPIES, generator=generator)
                 copies = torch.cat([torch.arange(size // COPIES), later % (size // COPIES)])
                 with suppress(Exception):
                     if compare(copies, copies) is None:
