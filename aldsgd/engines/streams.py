@@ -29,23 +29,12 @@ class Streams(Loop):
         on_gpu = workers.device.type == "cuda"
         self.streams = [torch.cuda.Stream(workers.device) for _ in workers.modules] if on_gpu else []
 
-    def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
-        if inputs.ndim != 4 or not inputs.is_cuda or self.workers.arithmetic.precision not in ("tf32", "bf16"):
-            return module(inputs)
-        # Tensor cores read channels last, so cuDNN would transpose around every convolution. Its kernels for that
-        # layout need aligned parameters, which most places in ``rows`` are not.
-        aligned = {
-            name: p.clone(memory_format=torch.channels_last if p.ndim == 4 else torch.contiguous_format)
-            for name, p in module.named_parameters()
-        }
-        return torch.func.functional_call(module, aligned, inputs.clone(memory_format=torch.channels_last))
-
     def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
         workers = self.workers
         for i, module in enumerate(workers.modules):
             with beside(self.streams[i]) if self.streams else nullcontext():
                 with workers.arithmetic.forward():
-                    scores = self.forward(module, inputs[i].to(memory_format=workers.layout))
+                    scores = module(inputs[i].to(memory_format=workers.layout))
                 loss = workers.loss(scores.to(workers.dtype), targets[i])
                 gradients = torch.autograd.grad(loss, workers.tensors[i], allow_unused=True, materialize_grads=True)
                 torch.cat([g.reshape(-1) for g in gradients], out=workers.gradients[i])
