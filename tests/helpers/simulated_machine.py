@@ -101,7 +101,7 @@ def simulated_machine():
 
     def pause_after_epoch(checkpointer, epoch):
         after_epoch(checkpointer, epoch)
-        if os.environ.get("SIMULATED_PAUSE") and checkpointer.trainer.network.rank == 0:
+        if os.environ.get("SIMULATED_PAUSE") and checkpointer.network.rank == 0:
             deadline = time.monotonic() + 300
             while not checkpointer._request.pending():
                 assert time.monotonic() < deadline, "the paused run was not asked to stop"
