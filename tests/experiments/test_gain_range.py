@@ -220,7 +220,7 @@ def test_the_report_gives_the_three_full_size_verdicts():
     report = (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
     expected = full_size_verdicts_from_logs(ROOT / "results")
     assert f"**{expected['sparsest'].lower()}** at 38.5 %" in report
-    assert f"### {QUESTIONS['upper end']}\n\n**{expected['upper end']}**" in report
+    assert f"### Does the largest reported gain reproduce?\n\n**{expected['upper end']}**" in report
     assert ("**The curve predicts the gains**" in report) == (expected["curve"] == "Yes")
 
 
