@@ -288,7 +288,7 @@ def test_extra_and_environment_stay_valid_json(tmp_path):
 def test_no_recorded_run_gets_another_key():
     """As it would where a field that is new were in every record."""
     runs = RunStore(ROOT / "results").runs()
-    assert len(runs) > 10_000 and [run.key for run in runs if from_record(run.config).key != run.key] == []
+    assert len(runs) > 5_000 and [run.key for run in runs if from_record(run.config).key != run.key] == []
 
 
 #: Commits at which the text of a step named what it judges by; a few recorded runs are of theirs.

@@ -120,4 +120,4 @@ def test_a_command_finds_a_method_in_the_users_baselines(tmp_path):
     done = python(project, "-m", "aldsgd", "run", "--method", "baselines.fedavg:FedAvg", "--rounds", "3", *short)
     assert "worst_accuracy" in done.stdout
     done = python(project, "-m", "aldsgd", "run", "--method", "baselines.dpsgd:DPSGD", code=2)
-    assert "aldsgd has a module baselines.dpsgd too" in done.stderr
+    assert "has no attribute 'DPSGD'" in done.stderr  # it is the user's module, and not ours

@@ -385,7 +385,7 @@ def test_every_printed_number_is_that_of_the_real_steps(name):
     checks, has_leaders = check_assumptions(setting), isinstance(method, ALDSGD)
     base = method.core if has_leaders else method
     (alpha,) = getattr(base, "alphas", None) or [1.0]  # without an edge weight, alpha is a factor on the weights
-    assert setting.alphas == getattr(base, "alphas", [])
+    assert setting.alphas == list(getattr(base, "alphas", []))
     real = measure_base(checks, base, period, alpha)
     compared = {"base_alpha_range", "bound"}
     if has_leaders:
