@@ -178,7 +178,7 @@ def test_undeclared_purposes_and_long_numbers_are_refused():
 
 
 def test_nothing_of_a_run_is_seeded_by_hand():
-    """Every generator is made from a declared stream; the theory's own experiments are no runs."""
+    """Every generator is made from a declared stream; the theory's experiments and a search's design are no runs."""
     seeding = {"default_rng", "SeedSequence", "manual_seed", "RandomState", "seed"}
     seeders = ("torch.Generator().manual_seed", "torch.manual_seed", "torch.default_generator.manual_seed",
                "generator.manual_seed", "torch.cuda.manual_seed", "random.seed", "np.random.seed")  # fmt: skip
@@ -186,7 +186,7 @@ def test_nothing_of_a_run_is_seeded_by_hand():
     found = 0
     for path in (*ROOT.glob("aldsgd/**/*.py"), *ROOT.glob("baselines/**/*.py")):
         # The scripts of the launcher's workers seed themselves, and the one-page file imports nothing of ours.
-        if path.parent.name == "theory" or path.stem in ("streams", "launch", "al_dsgd_on_one_page"):
+        if path.parent.name == "theory" or path.stem in ("streams", "launch", "al_dsgd_on_one_page", "spaces"):
             continue
         for call in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(call, ast.Call) and isinstance(call.func, ast.Attribute) and call.func.attr in seeding:
