@@ -19,8 +19,8 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.inline_figure import InlineFigure
 
 LEADERS = {"loss_leader_weight": "loss leader", "degree_leader_weight": "degree leader"}
-#: More configurations do not fit into one figure. With more workers, the nodes are too small for their numbers.
-MOST_ROWS, MOST_NUMBERED = 24, 8
+#: More configurations do not fit into a figure, or a column. With more workers, the nodes are too small for numbers.
+MOST_ROWS, MOST_IN_COLUMN, MOST_NUMBERED = 24, 6, 8
 
 
 def plot_leaders(folder: str | Path, experiment: str | None = None, **fields: Any) -> Figure:
@@ -39,19 +39,19 @@ def draw_leaders(entries: Sequence[tuple[str, Run]], width: float = PAGE_WIDTH) 
             groups.setdefault(label, []).append(run)
     if not groups:
         raise ConfigError("no run has a log of its leaders; AL-DSGD and its variants keep one since version 0.12")
-    if len(groups) > MOST_ROWS:
-        raise ConfigError(f"{len(groups)} configurations do not fit into one figure; select some, as with graph='ring'")
     # All panels share one scale. On a linear one, the hub of a star would leave every other worker pale.
     scale = PowerNorm(0.5, 0, max(_followers(runs, each).max() for runs in groups.values() for each in LEADERS) or 1)
     with sheets.sheet(width):
+        if len(groups) > (MOST_IN_COLUMN if sheets.narrow() else MOST_ROWS):
+            raise ConfigError(f"{len(groups)} configurations do not fit into one figure; select a method or a graph")
         across = 1 if sheets.narrow() or len(groups) < 4 else 2
-        rows, height = -(-len(groups) // across), 0.78 if sheets.narrow() else 1.1 if across > 1 else 1.5
+        rows, height = -(-len(groups) // across), 0.9 if sheets.narrow() else 1.15 if across > 1 else 1.5
         figure = InlineFigure(figsize=sheets.figure_size(0.8 + rows * height))
         figure.set_layout_engine("constrained", h_pad=0.015, hspace=0, w_pad=0.02)
         whole = figure.add_gridspec(2, height_ratios=[10 * rows, 1])
-        cells = whole[0].subgridspec(rows, 4 * across, width_ratios=[5, 4] * 2 * across)
+        cells = whole[0].subgridspec(rows, 5 * across - 1, width_ratios=([5, 4, 5, 4, 1] * across)[:-1])
         for index, (label, runs) in enumerate(groups.items()):
-            panels = [figure.add_subplot(cells[4 * index + place]) for place in range(4)]
+            panels = [figure.add_subplot(cells[index // across, 5 * (index % across) + place]) for place in range(4)]
             title = textwrap.fill(label, int(14 * width / across / sheets.magnification()))
             panels[0].set_title(title, loc="center", x=0, ha="left", pad=3, parse_math=False)
             for on_graph, in_time, column in zip(panels[::2], panels[1::2], LEADERS, strict=True):
@@ -59,10 +59,9 @@ def draw_leaders(entries: Sequence[tuple[str, Run]], width: float = PAGE_WIDTH) 
                 in_time.sharex(figure.axes[1])
                 in_time.tick_params(labelbottom=index >= len(groups) - across)
                 if index >= len(groups) - across:
-                    on_graph.set_xlabel(LEADERS[column])
                     in_time.set_xlabel("epoch")
         bar = figure.add_subplot(whole[1])
-        figure.colorbar(in_time.collections[0], bar, orientation="horizontal", label="followers per step")
+        figure.colorbar(in_time.collections[0], bar, orientation="horizontal", label="neighbours following, per step")
         figure.draw_without_rendering()  # ticks take their style when they are first drawn
     return figure
 
@@ -80,7 +79,7 @@ def _draw_leader(on_graph: Axes, in_time: Axes, runs: Sequence[Run], column: str
     graph.add_edges_from(edge for run in runs for edge in run.meta["extra"].get("edges", ()))
     mesh = in_time.pcolormesh(epochs, np.arange(n + 1) - 0.5, followers, cmap="Blues", norm=scale, rasterized=True)
     in_time.set_yticks(range(0, n, -(-n // MOST_NUMBERED)))
-    in_time.set_ylabel("worker", labelpad=1)
+    in_time.set_ylabel(LEADERS[column], labelpad=2, fontsize=sheets.small())
     in_time.tick_params("y", length=1.5, pad=1)
     in_time.locator_params("x", nbins=3, integer=True)
     shares, places = scale(np.ma.average(followers, axis=1, weights=np.diff(epochs))), nx.circular_layout(graph)

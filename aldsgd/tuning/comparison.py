@@ -99,15 +99,18 @@ class Comparison:
         """Write the files that the command writes, and return their paths.
 
         NAME.tex is the table, NAME.search.tex has the ranges and the chosen values, and NAME.csv all numbers.
-        NAME.pdf and NAME.leaders.pdf are the figures, each with a PNG file and a caption.
+        NAME.pdf and NAME.leaders.pdf are the figures, each with a PNG file and a caption. The latter shows only the
+        last method if not all fit.
         """
         from aldsgd.plots import sheets, style
 
         stem = user_path(name)
         stem = stem.with_suffix("") if stem.suffix in (".tex", ".csv", ".pdf", ".png") else stem
         drawn = {stem: self.plot(width)}
-        with suppress(ConfigError):  # no method has leaders, or too many have
-            drawn[Path(f"{stem}.leaders")] = self.plot_leaders(width=width)
+        for names in ([], [self.scores.search.methods[-1].label]):
+            with suppress(ConfigError):  # no method has leaders, or too many have
+                drawn[Path(f"{stem}.leaders")] = self.plot_leaders(*names, width=width)
+                break
         with sheets.sheet(width):
             files = [file for name, each in drawn.items() for file in write_beside(name, style.save(each, name), {})]
         texts = {

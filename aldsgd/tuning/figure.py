@@ -84,8 +84,8 @@ def plot_who_leads(search: Search, runs: FinalRuns, names: Sequence[str], width:
         raise ConfigError(f"{brief(names)} is not one method and problem of: {', '.join(runs)}")
     titles = {each.key: ": ".join(filter(None, (each.label, each.problem))) for each in selected}
     figure = draw_leaders([(titles[key], run) for key in titles for run in runs.get(key, {}).values()], width)
-    shown = "followers of each worker as the loss leader and as the degree leader, on the graph and by epoch"
-    style.caption(figure, f"{shown}; means over {amount(len(search.seeds), 'seed')}")
+    shown = "followers of each worker as either leader: over the whole run on the graph, and by epoch beside it"
+    style.caption(figure, f"{shown}; means over {amount(len(search.seeds), 'seed')}, on a square-root scale")
     style.caption(figure, style.verbatim(describe_setting(search, runs)))
     return figure
 

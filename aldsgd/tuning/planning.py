@@ -1,5 +1,6 @@
 """Turn the methods and options that a user names into a search, and reject a comparison that makes no sense."""
 
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import fields, replace
 from itertools import product
@@ -196,7 +197,7 @@ def value_name(setting: str, value: Any) -> str:
     if setting == "dirichlet_alpha":
         return "IID" if value is None else f"Dir({format_value(value)})"
     if setting in ("graph", "split"):
-        return file_name_only(str(value))
+        return re.sub(r"^paper:([\d.]+)$", r"\1 % graph", file_name_only(str(value)))
     return f"{value} {setting}" if setting in ("workers", "epochs") else f"{setting}={format_value(value)}"
 
 

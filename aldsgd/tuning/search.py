@@ -7,7 +7,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from aldsgd.method.ranges import Range
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.tables.words import symbol
@@ -67,13 +66,6 @@ class Contender:
     def key(self) -> str:
         """Its label, followed by its problem if there are several."""
         return f"{self.label} ({self.problem})" if self.problem else self.label
-
-    def is_at_edge(self, name: str, value: Any) -> bool:
-        """Return whether a value is at an end of its list, or in the outer tenth of its range. Zero is no edge."""
-        axis = self.space[name]
-        if isinstance(axis, Range):
-            return bool(value > axis.at(0.9) or value < axis.at(0.1) and axis.low != 0)
-        return all(type(each) in (int, float) for each in axis) and value in (axis[0], axis[-1]) and value != 0
 
 
 class Job(NamedTuple):
@@ -199,5 +191,8 @@ class Scores:
         return {key: dict(zip(self.search.seeds, runs[i::count], strict=True)) for i, key in enumerate(self.chosen)}
 
     def at_edge(self, contender: Contender) -> list[str]:
-        """Return the options of a method that might have a better value outside their list or range."""
-        return [name for name, value in self.chosen.get(contender.key, {}).items() if contender.is_at_edge(name, value)]
+        """Return the options whose chosen value is the smallest or the largest that was tried. Zero is no edge."""
+        chosen = self.chosen.get(contender.key, {})
+        tried = {name: [point[name] for point in contender.points if name in point] for name in chosen}
+        numbers = {name: own for name, own in tried.items() if all(type(each) in (int, float) for each in own)}
+        return [name for name, own in numbers.items() if chosen[name] in {min(own), max(own)} - {0}]

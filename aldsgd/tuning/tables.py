@@ -29,7 +29,7 @@ WORKERS = ("mean", "worst")
 #: The most characters in the note below a table of results.
 MAX_NOTE = 300
 #: So few values say little about their range, and are listed in its place.
-MOST_LISTED = 3
+MOST_LISTED = 6
 #: What stands in the place of the results of a method whose trials all diverged.
 _DIVERGED = "diverged"
 _Line = dict[str, Cell | str]
@@ -46,7 +46,8 @@ def gain(runs: FinalRuns, contender: Contender, other: Contender, model: str) ->
 
 def _describe_options(contender: Contender) -> Iterator[str]:
     for name, axis in contender.space.items():
-        tried = [*dict.fromkeys(format_value(point[name]) for point in contender.points if name in point)]
+        values = [point[name] for point in contender.points if name in point]
+        tried = [*dict.fromkeys(map(format_value, sorted(values) if isinstance(axis, Range) else values))]
         if isinstance(axis, Range) and len(tried) > MOST_LISTED:
             yield f"{symbol(name)} drawn from {axis}"
         else:
@@ -168,7 +169,7 @@ def search_table(scores: Scores, runs: FinalRuns) -> Table:
             _head(each) | {"chosen": _DIVERGED if point is None else describe_point(point, scores.at_edge(each))}
         )
     caption = " ".join([describe_setting(search, runs), *describe_spaces(search)])
-    edges = "* marks a value at the edge of the search." * any(map(scores.at_edge, search.contenders))
+    edges = "* marks the smallest or the largest value that was tried." * any(map(scores.at_edge, search.contenders))
     return _make_table(caption, lines, title="Chosen values", notes=edges)
 
 

@@ -12,7 +12,7 @@ from experiments.running.short_help import format_sections
 USUAL = {
     "method, model and data": ("method", "graph", "workers", "dataset", "data", "model"),
     "training": ("epochs", "lr", "batch", "dirichlet-alpha"),
-    "fair comparison of several methods": ("methods", "trials", "rank-by"),
+    "fair comparison of several methods": ("methods", "trials", "tuning-seeds", "rank-by"),
     "execution": ("seeds", "results", "gpus"),
 }
 TOPICS = "show the main options, all options, or those of one method"

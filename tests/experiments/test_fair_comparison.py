@@ -20,7 +20,7 @@ from aldsgd import ALDSGD, DPSGD, MATCHA, Comparison, ConfigError, Data, Range, 
 from aldsgd.graphs import ring
 from aldsgd.records.store import RunStore
 from aldsgd.training.options import TrainingOptions
-from aldsgd.tuning.planning import combine_problems, parse_method, plan_search
+from aldsgd.tuning.planning import combine_problems, parse_method, plan_search, value_name
 from aldsgd.tuning.search import Scores
 from aldsgd.tuning.spaces import draw_points
 from aldsgd.tuning.tables import describe_spaces, main_table, search_table
@@ -243,10 +243,21 @@ def test_several_problems_have_a_column_each_and_a_method_whose_trials_diverge_h
 
 def test_a_search_of_few_trials_is_described_by_the_values_that_it_tries():
     assert [*describe_spaces(planned("dpsgd", "aldsgd", trials=2))] == [
-        "All methods: lr in {0.4, 0.2}.",
+        "All methods: lr in {0.2, 0.4}.",
         "AL-DSGD: w_N=0.3, w_tau=0.1, lambda_N=0.2, lambda_tau=0.2.",
     ]
     assert "w_N drawn from 0 to 0.6" in " ".join(describe_spaces(planned("dpsgd", "aldsgd", trials=16)))
+
+
+def test_the_largest_value_that_was_tried_is_marked_although_the_range_goes_higher():
+    search = planned("dpsgd", "allreduce", trials=4)
+    scores = Scores(search, [job.point["lr"] for job in search.jobs()], "accuracy", True)
+    assert scores.chosen["D-PSGD"]["lr"] < search.contenders[0].space["lr"].at(0.9)
+    assert scores.at_edge(search.contenders[0]) == ["lr"]
+
+
+def test_a_problem_on_one_of_the_papers_graphs_has_a_readable_name():
+    assert [value_name("graph", graph) for graph in ("paper:53.8", "star")] == ["53.8 % graph", "star"]
 
 
 def test_the_footnote_stays_short(tmp_path):
@@ -417,3 +428,13 @@ def test_each_method_of_the_command_has_its_own_values(tmp_path):
         assert "--momentum" not in options.partition("#")[0], "the checker has no such option"
         assert call(run, *f"{options} {small}".replace("# to train, add", "").split(), tmp_path).code == 0
     assert RunStore(tmp_path).stored_keys() == stored, "the printed options name the final runs"
+
+
+def test_a_column_shows_who_leads_only_for_the_last_method_if_not_all_fit(digits, tmp_path, monkeypatch):
+    methods, drawn = ["aldsgd", ("aldsgd", {"label": "Ours"})], []
+    quick = {"epochs": 1, "lr": 0.1, "trials": 2, "tuning_seeds": [9], "seeds": [0]}
+    comparison = compare(methods, "logistic", digits, graph=ring(4), dirichlet_alpha=[1, 2, 3, 4], **quick)
+    monkeypatch.setattr("aldsgd.plots.style.save", lambda figure, _: drawn.append(figure) or [])
+    comparison.save(tmp_path / "column", width=3.15)
+    titles = [title for axes in drawn[-1].axes if (title := axes.get_title())]
+    assert titles == [f"Ours: Dir({alpha})" for alpha in (1, 2, 3, 4)]

@@ -161,7 +161,7 @@ def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
     search = "--lr", 0.01, 0.3, "--tuning-seeds", 7, "--seeds", 0, 1
     ended = call(run, *setting, *methods, *search, "--results", tmp_path / "one", "--width", 3.3)
     assert ended.code == 0, ended.err
-    assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "at the edge of the search" in ended.out
+    assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "value that was tried" in ended.out
     (tex,) = tmp_path.glob("one/tuned_????????.tex")
     for text in (tex.read_text(), tex.with_suffix(".caption.tex").read_text()):
         assert "no rotation" in text and text.count("digits") == 1

@@ -203,7 +203,7 @@ def test_each_number_in_a_message_costs_four_bytes(kind, numbers):
 
 
 def heat_maps(figure):
-    return [np.array(axes.collections[0].get_array()) for axes in figure.axes if axes.get_ylabel() == "worker"]
+    return [np.array(axes.collections[0].get_array()) for axes in figure.axes if axes.get_ylabel()]
 
 
 def test_the_figure_shows_followers_per_step_from_a_result_and_from_a_folder(tmp_path):
@@ -228,12 +228,13 @@ def test_a_command_stores_the_log_and_the_graph(tmp_path):
     assert not by_degree.any(), "on a ring, every worker is its own degree leader"
 
 
-@pytest.mark.parametrize("width", [3.15, 7])
-def test_two_methods_on_four_problems_fit_a_page_and_share_a_scale(width):
+@pytest.mark.parametrize(("width", "problems"), [(3.15, 3), (7, 4)])
+def test_two_methods_on_several_problems_fit_a_page_and_share_a_scale(width, problems):
     runs = [trained(kind(DPSGD(GRAPH)))[0].as_run() for kind in (ALDSGD, Rested)]
-    figure = draw_leaders([(str(index), run) for index, run in enumerate(runs * 4)], width)
-    assert figure.get_figwidth() == width and figure.get_figheight() < 7.2
-    maps = [axes for axes in figure.axes if axes.get_ylabel() == "worker"]
+    figure = draw_leaders([(str(index), run) for index, run in enumerate(runs * problems)], width)
+    assert figure.get_figwidth() == width and figure.get_figheight() < 6.5
+    maps = [axes for axes in figure.axes if axes.get_ylabel()]
+    assert [axes.get_ylabel() for axes in maps] == ["loss leader", "degree leader"] * 2 * problems
     assert {axes.collections[0].get_clim() for axes in maps} == {(0, np.max(heat_maps(figure)))}
     assert all([*axes.get_yticks()] == [*range(N)] for axes in maps)
 
