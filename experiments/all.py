@@ -48,7 +48,6 @@ from experiments.running.versions.present import present
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import loading_once
 
 Runs = Sequence[Planned]
@@ -98,7 +97,7 @@ def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
 
 def not_recorded(run_list: RunList, study: Study, recorded: str) -> RunList:
     """Return the runs that the project's results do not provide. A stored list of runs cannot span two folders."""
-    if isinstance(study, ListedStudy):
+    if study.is_listed:
         return replace(run_list, runs=[]) if run_list.is_stored_in(recorded) else run_list
     return replace(run_list, runs=lacking_runs(run_list.runs, [recorded]))
 

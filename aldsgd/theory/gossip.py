@@ -52,13 +52,3 @@ def products(algorithm: Algorithm, steps: int, seed: int = 0) -> list[np.ndarray
         return rng.random(len(x)), np.zeros_like(x)
 
     return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, pull), steps))
-
-
-def matrices(algorithm: Algorithm, steps: int) -> list[np.ndarray]:
-    """W_t (n, n) for t = 0, ..., steps - 1, of a method without leaders: what each step makes of the identity."""
-
-    def anew(x):
-        x[:] = np.eye(len(x))
-        return np.zeros(len(x)), np.zeros_like(x)
-
-    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, anew), steps))

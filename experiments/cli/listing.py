@@ -9,7 +9,6 @@ from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
 from experiments.running.cost import by_seed, format_costs
-from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 
 
@@ -18,7 +17,7 @@ def print_plan(request: Request) -> None:
     study, changes = request.study, request.changes
     first, *others = request.run_lists
     sections = {first.name: first.runs}
-    if not isinstance(study, ListedStudy):
+    if not study.is_listed:
         sections = {}
         for overrides in [*changes.points, *(request.defaults[:1] if changes.swept else [])]:
             blocks = sections_of(request.load(overrides))

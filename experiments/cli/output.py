@@ -19,7 +19,6 @@ from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 
 MAX_SUFFIX = 90
@@ -57,7 +56,7 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     """Write the figures and the LaTeX table, and return their paths."""
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
-    stem = folder / (results.name if isinstance(study, ListedStudy) else file_stem(study.output, results))
+    stem = folder / (results.name if study.is_listed else file_stem(study.output, results))
     texts = {".tex": to_latex(table, study.output, width_beside(width))}
     return write_beside(stem, save_figures(study, results, stem, width), texts)
 
@@ -83,7 +82,7 @@ def show(study: Study, results: Results, destination: Destination) -> None:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
     print_with_notes_below(table, results, destination.wide)
-    if destination.folder is not None and (destination.strict or not isinstance(study, ListedStudy)):
+    if destination.folder is not None and (destination.strict or not study.is_listed):
         destination.pending.append(partial(write_files, study, results, table, destination.folder, destination.width))
 
 

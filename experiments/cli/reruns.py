@@ -9,7 +9,6 @@ from experiments.report.paper import wording
 from experiments.report.rerun import rerun_table
 from experiments.running.configuration import Planned
 from experiments.study.catalogue import BUNDLED
-from experiments.study.listed_study import ListedStudy
 
 
 def print_reruns(planned: Iterable[Planned], folder: str) -> None:
@@ -21,8 +20,8 @@ def print_reruns(planned: Iterable[Planned], folder: str) -> None:
 
 def print_reruns_of_study(request: Request) -> None:
     """Do the same for the table of a study's script."""
-    is_listed = isinstance(request.study, ListedStudy)
-    print_reruns(request.run_lists[0].runs if is_listed else _named_as_in_table(request), request.own_folder)
+    runs = request.run_lists[0].runs if request.study.is_listed else _named_as_in_table(request)
+    print_reruns(runs, request.own_folder)
 
 
 def _named_as_in_table(request: Request) -> Iterator[Planned]:

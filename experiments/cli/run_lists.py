@@ -11,7 +11,6 @@ from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
 from experiments.running.options import OWN, Execution
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import as_stored, find_runs, list_entries
 from experiments.study.results import Results, Row
 
@@ -60,7 +59,7 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
     run_lists = []
     for study in studies:
         planned = study.planned_runs(preset, **selection)
-        if isinstance(study, ListedStudy):
+        if study.is_listed:
             labels = [trial.label for trial, _ in planned]
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
         else:  # a label is unique only within its group
@@ -69,7 +68,7 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
         # The paper's scripts reuse what earlier versions of paper_grid have stored.
-        if not isinstance(studies[0], ListedStudy):
+        if not studies[0].is_listed:
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists

@@ -17,14 +17,13 @@ from experiments.running.download_hint import print_download_hint
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import loading_once
 from figures.options import OWN_FIGURES, add_style_options
 
 
 def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:
     """Return the parser of a study's script, with the options of the methods that the ``given`` arguments name."""
-    extended, is_listed = has_extended(study), isinstance(study, ListedStudy)
+    extended, is_listed = has_extended(study), study.is_listed
     arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not is_listed, presets=study.seeds)
     arguments.set_defaults(details=False, extend=None)
     if not is_listed:

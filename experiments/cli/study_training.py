@@ -16,7 +16,6 @@ from experiments.running.gpus import check_gpus
 from experiments.running.options import launched
 from experiments.running.record import named_code
 from experiments.running.runner import NOTHING_TO_TRAIN
-from experiments.study.listed_study import ListedStudy
 
 
 def train_and_show(request: Request, session: Session) -> None:
@@ -34,7 +33,7 @@ def train_and_show(request: Request, session: Session) -> None:
     except ConfigError as error:
         if re.match(r"no \S+ data in ", str(error)) and launched() == 1:
             show_request(replace(request, action=Action.SHOW), only_tables=True)
-        if str(error).startswith("no cifar") and not isinstance(request.study, ListedStudy):
+        if str(error).startswith("no cifar") and not request.study.is_listed:
             error.args = (f"{error}. To try it without any download, use --preset cpu --dataset digits",)
         raise
     show_request(request)
@@ -56,7 +55,7 @@ def runs_to_store(request: Request) -> list[Planned]:
 
 def _lists_to_store(request: Request) -> list[RunList]:
     """Return the list by which tables and figures find the runs. Changed runs of the paper's tables need none."""
-    return [] if request.is_changed and not isinstance(request.studies[-1], ListedStudy) else _own_lists(request)[-1:]
+    return [] if request.is_changed and not request.studies[-1].is_listed else _own_lists(request)[-1:]
 
 
 def _needs_runner(request: Request) -> bool:

@@ -9,6 +9,7 @@ The title of a column is its name in CSV files. ``headings.py`` says what reader
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
+from statistics import fmean
 from typing import Any, NamedTuple
 
 from aldsgd.tables.cells import PERCENT, Cell, Table, Unit, mean_only
@@ -63,7 +64,7 @@ class Column:
     @classmethod
     def number(cls, title: str, measure: Measure, form: str, *, name: str = "") -> "Column":
         """The mean of a measure as a plain number, without an interval in CSV files either."""
-        return cls(title, lambda line: Cell(mean_of(line.row, measure), form.format), name=name)
+        return cls(title, lambda line: Cell(fmean(line.row.values(measure).values()), form.format), name=name)
 
     @classmethod
     def less(cls, title: str, baseline: Baseline, measure: Measure | str, **options: Any) -> "Column":
@@ -87,11 +88,6 @@ class Column:
 
 def _name_of(measure: Measure | str) -> str:
     return measure if isinstance(measure, str) else ""
-
-
-def mean_of(row: Row, measure: Measure | str) -> float | None:
-    interval = row.interval(measure)
-    return interval.mean if interval else None
 
 
 def versus(**fields: Any) -> Baseline:
@@ -127,7 +123,6 @@ WORST, MEAN = Column.end("worst worker", "worst"), Column.end("mean worker", "me
 AVERAGED = Column.end("averaged model", "averaged")
 ENDS = (WORST, MEAN, AVERAGED)
 RATE = Column("learning rate", lambda line: Cell(rate_of([*line.row.runs.values()][0]), "{:g}".format), name="lr")
-EPOCHS = Column("epochs", lambda line: Cell(line.row.record["epochs"]))
 MEGABYTES, SECONDS = Column.mean("logical MB", "megabytes"), Column.mean("modelled s", "seconds")
 #: Accuracy on the labels of each worker's own shard.
 PERSONALISED = [Column.if_evaluated(f"{end} worker, personalised", f"personalised_{end}") for end in ("worst", "mean")]

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import numpy as np
 from numpy.typing import ArrayLike
 
-from aldsgd.graphs.links import COUNTED, Link
+from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from experiments.report.runs import REFERENCE
@@ -32,17 +32,11 @@ def message_bytes(run: Run) -> float:
 def seconds_on(run: Run, link: Link) -> np.ndarray:
     """Return the modelled seconds on another link at each evaluation, from the recorded modelled time.
 
-    This is exact for a run on ``COUNTED``, and for any other if all its messages have the same size, which holds when
-    leaders act at every step.
+    This is exact if all messages of the run have the same size, which holds when leaders act at every step.
     """
     recorded, seconds = Link(run.config["latency"], run.config["bandwidth"]), run.series("modelled_communication_s")
-    if recorded == COUNTED:
-        messages = np.floor(seconds)
-        sent = np.rint((seconds - messages) * recorded.bandwidth)
-    else:
-        messages = seconds / recorded.seconds(message_bytes(run))
-        sent = messages * message_bytes(run)
-    return run.series("modelled_compute_s") + messages * link.latency + sent / link.bandwidth
+    messages = seconds / recorded.seconds(message_bytes(run))
+    return run.series("modelled_compute_s") + messages * link.seconds(message_bytes(run))
 
 
 def target_of(results: Results, row: Row) -> float:

@@ -13,7 +13,6 @@ from experiments.running.options import Execution
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import BUNDLED, paper_studies, study_named
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import find_runs
 from experiments.study.results import Results, distinct_runs
 
@@ -66,7 +65,7 @@ def warn_of_incomplete_table(name: str, folder: Path) -> None:
     """Do the same for the table NAME or NAME.PRESET, if a study plans its runs."""
     output, _, preset = name.partition(".")
     study = study_named(output)
-    if study.output == output and not isinstance(study, ListedStudy):
+    if study.output == output and not study.is_listed:
         warn_of_missing_runs(study, study.load(folder, preset or None))
 
 

@@ -114,12 +114,6 @@ class Query:
         return relabelled(rows[0], self.name or rows[0].label)
 
 
-def select(folder: Path, text: str) -> Row:
-    """Return the runs that a text selects, in the folder that it names or else in ``folder``."""
-    query = Query.parse(text)
-    return query.row_in(query.folder or Path(folder))
-
-
 def parse_fields(text: str) -> dict[str, Any]:
     """Convert "method=dpsgd,graphs=3" to {"method": "dpsgd", "graphs": 3}. Raises ConfigError for any other form."""
     fields: dict[str, Any] = {}

@@ -15,9 +15,6 @@ from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
 
-#: The engines that run only on a CPU.
-CPU_ENGINES = [name for name, engine in ENGINES.items() if "cuda" not in engine.devices]
-
 
 def check_gpus(execution: Execution) -> None:
     """Raise ConfigError if the device is unknown, or the GPUs that were asked for are missing or cannot work.
@@ -169,7 +166,7 @@ def idle_gpus_note(execution: Execution, *, used: int) -> str:
         is_busy = execution.may_choose_gpu and gpus
         return "note: no GPU is idle, so this command uses the CPU; --device cuda shares a busy GPU" if is_busy else ""
     advice = "add --device cuda"
-    if execution.engine in CPU_ENGINES:
+    if execution.engine in ENGINES and "cuda" not in ENGINES[execution.engine].devices:
         advice += f" and leave out --engine {execution.engine}"
     if count > 1 and launched() == 1 and execution.jobs == 1:
         advice += ", or use --gpus all"

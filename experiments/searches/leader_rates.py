@@ -16,9 +16,9 @@ Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
+from experiments.shared.rates import held_out
 from experiments.shared.scales import CPU_CIFAR10, LEADING, SMOKE, TUNING_SEED, TWICE, Entry, method, twice
 from experiments.studies.common import leader_studies
-from experiments.studies.common.searches import held_out
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: First word of a condition -> its grid; ``ELSE`` for the others.

@@ -30,7 +30,7 @@ from typing import NamedTuple
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script  # fmt: skip
-from experiments.shared.rates import LONGER
+from experiments.shared.rates import LONGER, held_out
 from experiments.shared.scales import (
     ALONE,
     GROUPS,
@@ -46,7 +46,6 @@ from experiments.shared.scales import (
 )
 from experiments.studies.common import heterogeneous as heterogeneous_setup
 from experiments.studies.common.heterogeneous import conditions
-from experiments.studies.common.searches import held_out
 
 SEEDS = dict.fromkeys(("smoke", "mid"), (TUNING_SEED,))
 #: How far below the best a rate still comes near it (share of accuracy).

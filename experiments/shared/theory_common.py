@@ -30,8 +30,6 @@ type Frame = pd.DataFrame
 type Series = pd.Series
 #: The tables of one script by name.
 Frames = dict[str, Frame]
-#: What a script computes: its tables by name, as lists of rows or as tables of pandas.
-Tables = Mapping[str, Any]
 PRESETS = ("smoke", "cpu")
 #: Options that do not change what a table says.
 PLACES = ("preset", "results", "data")

@@ -122,7 +122,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     except NoExperiments as error:
         listed, no_lists = [], error
     loaded = []
-    for study in (study for study in declared if not isinstance(study, ListedStudy)):
+    for study in (study for study in declared if not study.is_listed):
         try:
             loaded.append((study, study.load(folder)))
         except ConfigError as error:

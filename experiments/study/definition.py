@@ -16,7 +16,7 @@ from experiments.running.configuration import RunConfig, linked
 from experiments.shared.trials import Trial
 from experiments.study.lookup import list_entries, load_rows, remembered
 from experiments.study.overrides import Overrides
-from experiments.study.results import Results, Row, describe_missing
+from experiments.study.results import Results, describe_missing
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
@@ -69,13 +69,12 @@ class Study:
     verdict_preset: str = "paper"
     full_size_first: bool = False
     in_all: bool = True
+    #: Whether its rows come from a stored list of runs, as in ``ListedStudy``.
+    is_listed = False
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "output", self.output or self.name)
-        self._check_figures()
-
-    def _check_figures(self) -> None:
-        if len(self.figures) > 1:
+        if len(self.figures) > 1 and not self.is_listed:  # whose figures choose their own file names
             raise ConfigError(f"{self.name} names several figures, which would share one file name; keep one")
 
     def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
@@ -177,16 +176,14 @@ class Study:
         folder, plan = folders[0], self.plan(preset, **selection)
         extra_seeds = [] if selection.get("seeds") else self.extra_seeds(folder, preset)
         rows = load_rows(plan, folders, [*extra_seeds, *further_seeds])
-        self._check_metrics(rows, folder)
-        listed = any(preset in lists(folder, each) for each in self.list_names)
-        return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)
-
-    def _check_metrics(self, rows: Sequence[Row], folder: Path | str) -> None:
-        if others := [run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics]:
+        others = [run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics]
+        if others and not self.is_listed:
             raise ConfigError(
                 f"these tables show accuracy, but {others[0].config['dataset']} is measured by "
                 f"{others[0].metrics[0]}; the runs are stored, and {call('compare', results=folder)} shows them"
             )
+        listed = any(preset in lists(folder, each) for each in self.list_names)
+        return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)
 
     def preferred_presets(self, folder: Path | str) -> list[str]:
         """Return the presets, the largest first. With ``full_size_first``, mid comes first while paper lacks rows."""

@@ -14,7 +14,7 @@ from experiments.shared.trials import Trial
 from experiments.study.definition import Study
 from experiments.study.listed import listed_results
 from experiments.study.lookup import remembered
-from experiments.study.results import Results, Row
+from experiments.study.results import Results
 
 #: Returns the labelled runs for a preset and a seed.
 Configurations = Callable[[str, int], list[Entry]]
@@ -28,11 +28,7 @@ class ListedStudy(Study):
     line cannot change their settings.
     """
 
-    def _check_figures(self) -> None:
-        """It may have several, because each of its figures chooses its own file name."""
-
-    def _check_metrics(self, rows: Sequence[Row], folder: Path | str) -> None:
-        """Its table may show any metric."""
+    is_listed = True
 
     @classmethod
     def from_configurations(

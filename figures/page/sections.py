@@ -28,7 +28,6 @@ from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results, describe_missing
 from experiments.study.sweep import Sweep
 from figures import style
@@ -211,10 +210,10 @@ class Writer:
         arguments = _with_placeholders(experiment.arguments())
         command = call(script.name, *arguments, *["--show"] * bool(study), results=folder)
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
-        if study and not isinstance(study, ListedStudy) and len(points) == 1:
+        if study and not study.is_listed and len(points) == 1:
             figures = save_figures(study, points[0], self.out / experiment.name, self.width)
             parts.append(self._table_part(experiment.name, study, points[0], command, figures))
-        elif study and not isinstance(study, ListedStudy) and sweeps:
+        elif study and not study.is_listed and sweeps:
             # A sweep's own table has only the rows that it affects, so it lacks the baselines and the control.
             first = sweeps[0].points[0]
             note = f"{first.results.change_note} These rows have {values_text(first.values)}.".strip()

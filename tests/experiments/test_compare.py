@@ -17,13 +17,14 @@ from aldsgd.tables.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.cli import comparing
 from experiments.report.comparison import compared, runs_of
 from experiments.report.links import first_reached
-from experiments.report.selections import latest, parse_fields, select
+from experiments.report.selections import latest, parse_fields
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
 from figures import style
 from figures.compare import draw_comparison
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import run_of
+from tests.helpers.stored_runs import select
 
 BASE = {"dataset": "digits", "workers": 4, "graph": "ring", "graphs": 1, "epochs": 3, "lr": 0.1}
 

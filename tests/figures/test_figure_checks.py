@@ -15,12 +15,12 @@ from matplotlib.text import Annotation
 from aldsgd.plots.looks import look
 from aldsgd.records.listings import write_experiment
 from baselines.discovery import VARIANTS
-from experiments.report.selections import select
 from figures import compare, style
 from figures.all import SEARCHES, draw, wanted_figures
 from figures.paper.common import CONTROL_COLOR
 from figures.theory import common as theory_common
 from tests.helpers.recorded_tables import network_row, record
+from tests.helpers.stored_runs import select
 
 pytestmark = pytest.mark.long
 

@@ -1,9 +1,13 @@
 """One step of a method on plain tensors, for tests: the skeleton without data, models or a trainer."""
 
+from itertools import islice
 from types import SimpleNamespace
+
+import numpy as np
 
 from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
+from aldsgd.theory.gossip import states
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 
@@ -27,3 +31,13 @@ def take(algorithm, t, network, models, gradients, lr, losses, state=None, local
     local = local or rule(models, network, lr)
     network.step = t
     advance(algorithm, algorithm.step(t), network, state, gradients, local, losses)
+
+
+def matrices(algorithm, steps: int) -> list[np.ndarray]:
+    """W_t (n, n) for t = 0, ..., steps - 1, of a method without leaders: what each step makes of the identity."""
+
+    def anew(x):
+        x[:] = np.eye(len(x))
+        return np.zeros(len(x)), np.zeros_like(x)
+
+    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, anew), steps))

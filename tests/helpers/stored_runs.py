@@ -42,3 +42,11 @@ def snapshot(folder):
 def python(code):
     root = ROOT
     return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, cwd=root)
+
+
+def select(folder, text):
+    """Return the runs that a text selects, as the command ``compare`` does."""
+    from experiments.report.selections import Query
+
+    query = Query.parse(text)
+    return query.row_in(query.folder or Path(folder))

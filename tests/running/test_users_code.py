@@ -13,10 +13,10 @@ from safetensors.torch import save_file
 from aldsgd.records.store import RunStore
 from baselines import discovery
 from experiments import run
-from experiments.report.selections import select
 from experiments.running import one_run
 from experiments.running.configuration import from_record
 from tests.helpers.calling import SHORT, call
+from tests.helpers.stored_runs import select
 from tests.helpers.users_project import enter, forget
 
 NET = '''

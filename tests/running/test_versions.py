@@ -13,11 +13,11 @@ import pytest
 from aldsgd.records.labels import by_configuration
 from aldsgd.records.store import RunStore
 from experiments import run
-from experiments.report.selections import select
 from experiments.running import one_run
 from experiments.tools import pack
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call
+from tests.helpers.stored_runs import select
 from tests.helpers.users_project import enter, forget
 
 CODE = """

@@ -14,10 +14,9 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from baselines.dpsgd import DPSGD
-from experiments.report.selections import select
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution, Parser
-from tests.helpers.stored_runs import CONFIG, record
+from tests.helpers.stored_runs import CONFIG, record, select
 
 
 @pytest.fixture(autouse=True)

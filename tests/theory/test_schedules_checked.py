@@ -17,13 +17,13 @@ from aldsgd import ConfigError
 from aldsgd.graphs import paper_graph, ring, schedules
 from aldsgd.theory import leader_rows
 from aldsgd.theory.assumptions import check_assumptions
-from aldsgd.theory.gossip import matrices as matrices_in_training
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import period_contraction
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
 from experiments.check_assumptions import main
 from experiments.running.configuration import RunConfig
+from tests.helpers.stepping import matrices as matrices_in_training
 
 pytestmark = pytest.mark.filterwarnings("ignore:assumed")
 HYPERCUBE = [(np.eye(8) + np.eye(8)[np.arange(8) ^ bit]) / 2 for bit in (1, 2, 4)]

@@ -10,13 +10,13 @@ from aldsgd import ConfigError
 from aldsgd.graphs import Rotation, paper_set, ring
 from aldsgd.theory import bounds, timeline
 from aldsgd.theory.assumptions import check_assumptions
-from aldsgd.theory.gossip import matrices
 from aldsgd.theory.orders import CORE, period_moments
 from aldsgd.theory.quadratics import Quadratics, exact_trajectory
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.windows import WindowSearch
 from baselines.dpsgd import ReleasedDPSGD
+from tests.helpers.stepping import matrices
 
 pytestmark = pytest.mark.filterwarnings("ignore:assumed")
 CONSTANTS = {"smoothness": 1.0, "sigma": 1.0, "zeta": 1.0, "gap": 1.0, "lr": 0.001}

@@ -2,7 +2,7 @@
 
 from aldsgd.support.statistics import Interval, mean_by_seed, over_seeds
 from aldsgd.tables.cells import Cell
-from experiments.report.columns import EPOCHS, MEGABYTES, RATE, SECONDS, Column, Line, beside_dpsgd, versus
+from experiments.report.columns import MEGABYTES, RATE, SECONDS, Column, Line, beside_dpsgd, versus
 from experiments.report.runs import REFERENCE
 from experiments.study.results import Results, Row
 
@@ -25,18 +25,12 @@ def _over_conditions(line: Line) -> Cell:
     return line.unit.gain(mean_gain(line.results, line.row.variant, REFERENCE) if several else None)
 
 
-def _epochs_if_they_differ(line: Line) -> Cell | str:
-    differ = any(row.record["epochs"] != line.row.record["epochs"] for row in line.results.recorded_rows)
-    return EPOCHS.cell(line) if differ else Cell(None)
-
-
 def _relative_time(line: Line) -> Cell:
     return Cell(time_ratio(line.row, versus(family=REFERENCE)(line).row), "{:.2f}".format)
 
 
 COLUMNS = (
     RATE,
-    Column("epochs", _epochs_if_they_differ, optional=True),
     MEGABYTES,
     SECONDS,
     Column("times D-PSGD's", _relative_time, name="times"),
