@@ -61,8 +61,6 @@ def brief(groups: Iterable[Results]) -> str:
 
 def samples(runs: Results) -> str:
     """What the samples of a data set are called."""
-    if any("perplexity" in run.metrics for *_, run in runs.first):
-        return "windows"
     return "images" if all(name in CLASSIFICATION_SETS for name in runs.field("dataset")) else "samples"
 
 

@@ -16,8 +16,10 @@ from aldsgd.graphs.links import Link
 from aldsgd.records import provenance
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
+from aldsgd.tables.cells import PERCENT
 from baselines.discovery import VARIANTS
 from experiments.all import labelled, plan_commands
+from experiments.report.columns import Line
 from experiments.report.links import seconds_on, target_of
 from experiments.report.runs import Experiment, rate_of
 from experiments.report.tables.searches import chosen
@@ -38,7 +40,7 @@ from experiments.shared.scales import (
     TUNING_SEED,
 )
 from experiments.shared.setups.paper import islands
-from experiments.studies.common.leader_table import mean_gain
+from experiments.studies.common.leader_table import COLUMNS
 from experiments.studies.robustness import half_rates
 from experiments.study.catalogue import listed_study
 from experiments.study.results import ListedTrial, Results, Row
@@ -296,8 +298,8 @@ def test_gains_pair_seeds_and_weigh_conditions_alike():
         return Row(ListedTrial(f"{variant}, {condition}", f"place {condition}", config), [*runs], runs)
 
     rows = [row(PROPOSED, 0, (0.5, 0.6)), row(PROPOSED, 1, (0.3, 0.5, 0.9))]
-    rows += [row("all-reduce", 0, (0.4, 0.4)), row("all-reduce", 1, (0.4, 0.4, 0.1))]
+    rows += [row("D-PSGD", 0, (0.4, 0.4)), row("D-PSGD", 1, (0.4, 0.4, 0.1))]
     runs = Results("cpu", rows, listed=True)
-    gain = mean_gain(runs, PROPOSED, "all-reduce")  # seed 0: 0.1, -0.1; seed 1: 0.2, 0.1; seed 2 lacks a condition
-    assert gain.n == 2 and gain.mean == pytest.approx(0.075)
-    assert mean_gain(runs, PROPOSED, "nobody") is None and mean_gain(runs, PROPOSED, PROPOSED) is None
+    gain, of_dpsgd = (COLUMNS[-1].cell(Line(runs, each, PERCENT)).value for each in (rows[0], rows[2]))
+    assert gain.n == 2 and gain.mean == pytest.approx(7.5)  # seed 0: 10, -10; seed 1: 20, 10; seed 2 lacks a condition
+    assert of_dpsgd is None
