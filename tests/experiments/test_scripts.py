@@ -368,7 +368,7 @@ def test_help_explains_every_option():
 
 def test_help_shows_what_people_need_or_the_options_of_a_method():
     usual = call(run, "--help")
-    assert usual.code == 0 and len(re.findall(r"^  --", usual.out, re.MULTILINE)) == 16 and "--help all" in usual.out
+    assert usual.code == 0 and len(re.findall(r"^  --", usual.out, re.MULTILINE)) == 17 and "--help all" in usual.out
     for name, entry in METHODS.items():
         ended = call(run, "--help", name)
         found = re.findall(r"^  --([\w-]+)", ended.out, re.MULTILINE)
