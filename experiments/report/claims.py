@@ -84,7 +84,7 @@ def judge(measure: Measure, preset: str | None) -> str:
 def _compare(what: str, runs: Results, ours: str, theirs: str, column: str) -> Measure:
     """Measure one method minus another. In place of D-PSGD, the authors' schedule is subtracted too."""
     own = runs.select(variant=ours)
-    released = own.less(runs.select(variant=RELEASED), column) if theirs == REFERENCE else None
+    released = own.less(runs.select(variant=RELEASED).first, column) if theirs == REFERENCE else None
     return Measure(what, own.less(runs.select(variant=theirs), column), released)
 
 

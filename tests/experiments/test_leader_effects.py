@@ -7,6 +7,7 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import verdict
+from experiments.report.paper import batchnorm
 from experiments.report.paper.leader_effects import find_effects
 from experiments.running.configuration import from_record
 
@@ -21,7 +22,7 @@ def effects():
 def test_every_run_with_a_twin_without_leaders_is_shown_once(effects):
     runs = {run.key: run for run in RunStore(ROOT / "results").runs() if run.config["dataset"].startswith("cifar")}
     expected = []
-    for run in runs.values():
+    for run in (run for run in runs.values() if run.key not in batchnorm.KEYS):  # which repeat published.mid
         if run.config["method"] == "aldsgd" and not run.config.get("validation"):
             if twin := runs.get(from_record(run.config).but(method=run.config["core"]).key):
                 expected.append(run.final["worst_accuracy"] - twin.final["worst_accuracy"])

@@ -39,7 +39,7 @@ def planned_keys(study, *words):
     return {config.key for run_list in request.run_lists for *_, config in run_list.runs}
 
 
-@pytest.mark.parametrize("preset, own, with_details", [("mid", 167, 252), ("paper", 290, 540)])
+@pytest.mark.parametrize("preset, own, with_details", [("mid", 167, 267), ("paper", 290, 540)])
 def test_the_number_of_runs_that_the_six_scripts_plan(tmp_path, preset, own, with_details):
     words = ("--preset", preset, "--data", "DIR", "--results", str(tmp_path))
     keys = {key for study in paper_studies() for key in planned_keys(study, *words)}

@@ -52,9 +52,9 @@ def bytes_to_reach(run: Run, target: float) -> float:
     return math.nan if index is None else float(run.series("logical_bytes")[index])
 
 
-def bytes_to_stay(run: Run, target: float) -> float:
+def bytes_to_stay(run: Run, target: float, accuracy: str = "mean_accuracy") -> float:
     """Return the bytes sent until the mean worker reaches an accuracy and never falls below it again, or NaN."""
-    accuracies, sent = (run.series(column, on_curve=True) for column in ("mean_accuracy", "logical_bytes"))
+    accuracies, sent = (run.series(column, on_curve=True) for column in (accuracy, "logical_bytes"))
     return next((float(sent[start]) for start in range(len(sent)) if (accuracies[start:] >= target).all()), math.nan)
 
 

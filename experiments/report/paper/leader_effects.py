@@ -10,7 +10,7 @@ from pathlib import Path
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval, mean_interval, verdict
-from experiments.report.paper import wording
+from experiments.report.paper import batchnorm, wording
 from experiments.report.paper.main_seeds import MainSeeds
 from experiments.running.configuration import RunConfig, from_record
 
@@ -86,7 +86,8 @@ def _pair_runs(root: Path) -> Iterator[Effect]:
     """Pair AL-DSGD with its base algorithm at the same learning rate, or else at each one that is recorded."""
     configs: dict[str, RunConfig] = {}
     accuracies: dict[str, dict[int, float]] = defaultdict(dict)
-    apart = MainSeeds.load(root).keys_apart
+    # The study of BatchNorm repeats a recorded comparison with its seeds, which must not count twice.
+    apart = MainSeeds.load(root).keys_apart | batchnorm.KEYS
     for run in (run for run in RunStore(root).runs() if run.key not in apart):
         record = run.config
         on_test_set = record["dataset"] in ("cifar10", "cifar100") and not record.get("validation")
