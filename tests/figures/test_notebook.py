@@ -22,12 +22,11 @@ from figures import explore, style
 from tests.helpers.calling import SHORT, call
 from tests.helpers.made_up_runs import write_run
 
-pytestmark = pytest.mark.long
-
 ROOT = Path(__file__).parents[2]
 NOTEBOOK = ROOT / "figures" / "explore.ipynb"
 CELLS = [cell for cell in json.loads(NOTEBOOK.read_text(encoding="utf-8"))["cells"] if cell["cell_type"] == "code"]
 SHORTER = {"trials=16": "trials=2, epochs=1, seeds=[0]"}
+UPDATE = f"jupyter nbconvert --execute --inplace --ExecutePreprocessor.record_timing=False figures/{NOTEBOOK.name}"
 
 
 @pytest.fixture(scope="module")
@@ -58,6 +57,7 @@ def pictures(outputs: list[dict]) -> int:
     return sum("image/png" in output.get("data", ()) for output in outputs)
 
 
+@pytest.mark.long
 def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
     """Some of the committed ones: without a list of their own, and of several conditions."""
     (tmp_path / "experiments").mkdir()
@@ -72,6 +72,7 @@ def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
     assert {"key", "lr", "seed", "mean_accuracy"} <= {*columns}
 
 
+@pytest.mark.long
 def test_it_runs_on_runs_of_ones_own(own, monkeypatch):
     outputs = executed(own, monkeypatch)
     assert pictures(outputs) == 6 and re.search(r"own runs +2 +1 +all runs", text(outputs))
@@ -111,7 +112,7 @@ def test_a_condition_is_named_only_after_values_that_all_its_runs_have(tmp_path)
 
 
 def test_it_is_committed_with_what_the_committed_runs_show():
-    """No paths of a machine, no errors, and as many runs as there are. Otherwise: make figures."""
+    """No paths of a machine, no errors, and as many runs as there are."""
     outputs = [output for cell in CELLS for output in cell["outputs"]]
     said = "\n".join("".join(output.get("text", output.get("data", {}).get("text/plain", ""))) for output in outputs)
     assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 6
@@ -123,7 +124,7 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     root = ROOT / "results"
     for name in names(root):
         count = len(read_experiment(root, name)["runs"])
-        assert re.search(rf"^\d+ +{name} +{count} ", said, re.MULTILINE), f"{name} has other runs now: make figures"
+        assert re.search(rf"^\d+ +{name} +{count} ", said, re.MULTILINE), f"{name} has other runs now: {UPDATE}"
 
 
 def test_workers_that_diverged_are_the_worst_and_are_said(tmp_path, monkeypatch):
