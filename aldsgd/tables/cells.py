@@ -37,6 +37,11 @@ def shown_text(cell: object) -> str:
     return cell.shown if isinstance(cell, Label) else str(cell)
 
 
+def heading_row(first_column: str, text: str) -> "dict[str, Cell | str]":
+    """Return a row that names the block below it."""
+    return {first_column: f"**{text}**"}
+
+
 def is_heading(line: Sequence[str]) -> bool:
     """Return whether a row only names the block below it: its only cell is "**TEXT**"."""
     return len(line[0]) > 4 and line[0].startswith("**") and line[0].endswith("**") and not any(line[1:])
@@ -88,10 +93,12 @@ class Table(NamedTuple):
         plotted: Sequence[str] = (),
         **fields: Any,
     ) -> "Table":
-        """Make a table from one dictionary per row, title -> cell."""
+        """Make a table from one dictionary per row, title -> cell. The longest row orders the columns."""
         import pandas as pd
 
-        frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
+        rows = rows or [{"": UNKNOWN}]
+        columns = dict.fromkeys(column for row in sorted(rows, key=len, reverse=True) for column in row)
+        frame = pd.DataFrame([{column: row.get(column, "") for column in columns} for row in rows], dtype=object)
         return cls(caption, frame, titles or {}, is_markdown=is_markdown, to_plot=plotted, **fields)
 
     @property

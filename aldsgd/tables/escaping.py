@@ -1,7 +1,6 @@
-"""Escape text, such as a name that a user chose, so that Markdown, LaTeX and spreadsheets show it as it is."""
+"""Escape text, such as a name that a user chose, so that Markdown and spreadsheets show it as it is."""
 
 import re
-import unicodedata
 from typing import Any
 
 #: Characters that begin inline markup. An underscore inside a word and a lone bracket or ampersand begin none.
@@ -12,20 +11,6 @@ _SIGNED_NUMBERS = re.compile(
     r"-|[+-](inf|\d[\d.]*(e[+-]?\d+)?)(,? ([+-]?\d[\d.]*(e[+-]?\d+)?|[a-z]+|[±%]|\(n = \d+\)))*"
 )
 _FORMULA_IN_LINE = re.compile(r'([,;])(?=[ "]*[=@]|"*[+-])')
-
-_GREEK = dict(
-    zip(
-        "αβγδεζηθικλμνξπρστυφχψωΓΔΘΛΞΠΣΦΨΩ",
-        "alpha beta gamma delta epsilon zeta eta theta iota kappa lambda mu nu xi pi rho sigma tau upsilon phi chi psi "
-        "omega Gamma Delta Theta Lambda Xi Pi Sigma Phi Psi Omega".split(),
-        strict=True,
-    )
-)
-#: pdflatex prints these characters, and Latin letters with one of these accents, without any package.
-_KNOWN_TO_PDFLATEX = "ßæÆœŒøØłŁı¡¿§°µ·…‘’“”\N{EN DASH}\N{EM DASH}\N{NO-BREAK SPACE}"
-_ACCENTS = dict(
-    zip("\u0300\u0301\u0302\u0303\u0304\u0306\u0307\u0308\u030a\u030b\u030c\u0327", "`'^~=u.\"rHvc", strict=True)
-)
 
 
 def printable(text: str) -> str:
@@ -55,16 +40,3 @@ def escape_formula(value: Any) -> Any:
 def escape_comment(text: str) -> str:
     """Return the text for a comment line of a CSV file, which a spreadsheet splits into cells like any other line."""
     return _FORMULA_IN_LINE.sub(r"\1'", printable(text))
-
-
-def latex_character(character: str) -> str:
-    """Return LaTeX for a character outside ASCII. If pdflatex has no glyph for it, it prints the code point."""
-    letter, *accents = list(unicodedata.normalize("NFD", character))
-    if character in _KNOWN_TO_PDFLATEX:
-        return character
-    if character in _GREEK:
-        return rf"$\{_GREEK[character]}$"
-    if letter.isascii() and letter.isalpha() and len(accents) == 1 and accents[0] in _ACCENTS:
-        return rf"\{_ACCENTS[accents[0]]}{{{letter}}}"
-    # Only XeLaTeX and LuaLaTeX define \Umathcode, and they read any character.
-    return rf"\ifdefined\Umathcode {character}\else{{[}}U+{ord(character):04X}{{]}}\fi{{}}"

@@ -10,15 +10,13 @@ if the table then needs fewer panels.
 import hashlib
 import math
 import re
-import unicodedata
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import accumulate, groupby, takewhile
 
 from aldsgd.tables.cells import Table, holds_text, is_heading
-from aldsgd.tables.escaping import latex_character, printable
+from aldsgd.tables.latex_text import IN_TEXT, escape_latex, figure_caption, for_print, latex_label, replace_special  # noqa: F401
 from aldsgd.tables.panels import Extent, split_columns
-from aldsgd.tables.words import for_print
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
 PAGE_WIDTH = 6.5
@@ -59,36 +57,8 @@ CHARACTER_WIDTHS = {
     **dict.fromkeys("MW", 8.8),
 }
 
-#: What LaTeX does not print as it stands -> what does.
-LATEX = {
-    "||X - JX||²/n": r"$\|X-JX\|^2/n$", "10⁶": "$10^6$", "±": r"$\pm$", "²": "$^2$", "⁶": "$^6$",
-    "×": r"$\times$", "≤": r"$\leq$", "≥": r"$\geq$", "−": "$-$", "‖": r"$\|$", "∇": r"$\nabla$",
-    **{character: rf"\{character}" for character in "%&_#${}"},
-    "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
-    "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
-    "*": "{*}", "`": r"\`{}",
-}  # fmt: skip
-#: A coefficient of AL-DSGD, such as w_N or lambda_tau, and the sign of a number.
-_MATH = r"\b(?P<coefficient>w|λ|lambda)_(?P<leader>N|τ|tau)\b|(?P<sign>(?<!\w)-(?=\d))"
-#: Both, a hyphen or quote before another, which would join, and any character outside ASCII.
-_IN_TEXT = re.compile("|".join([_MATH, *map(re.escape, LATEX), "-(?=-)|'(?=')", r"[^\x00-\x7f]"]))
 #: What cells have of Markdown, and the same.
-IN_LATEX = re.compile(rf"`(?P<code>[^`]+)`|\[(?P<link>[^]]+)\]\([^)\s]+\)|\*\*(?P<bold>[^*]+)\*\*|{_IN_TEXT.pattern}")
-
-
-def _replace_special(found: re.Match) -> str:
-    if found[0] in LATEX:
-        return LATEX[found[0]]
-    if found["coefficient"]:
-        return ("$w_" if found["coefficient"] == "w" else r"$\lambda_") + ("N$" if found["leader"] == "N" else r"\tau$")
-    if found["sign"]:
-        return "$-$"
-    return f"{found[0]}{{}}" if found[0].isascii() else latex_character(found[0])
-
-
-def _escape_latex(text: str) -> str:
-    """Return LaTeX that prints plain text."""
-    return _IN_TEXT.sub(_replace_special, unicodedata.normalize("NFC", printable(text)))
+IN_LATEX = re.compile(rf"`(?P<code>[^`]+)`|\[(?P<link>[^]]+)\]\([^)\s]+\)|\*\*(?P<bold>[^*]+)\*\*|{IN_TEXT.pattern}")
 
 
 def latex(text: str) -> str:
@@ -98,7 +68,7 @@ def latex(text: str) -> str:
         for name, form in (("code", r"\texttt{%s}"), ("bold", r"\textbf{%s}"), ("link", "%s")):
             if found[name]:
                 return form % latex(found[name])
-        return _replace_special(found)
+        return replace_special(found)
 
     return IN_LATEX.sub(printed, text)
 
@@ -258,16 +228,6 @@ def split_caption(text: str, escape: Callable[[str], str]) -> tuple[str, str]:
     return " ".join(words[:count]), " ".join(words[count:])
 
 
-def figure_caption(text: str, name: str) -> str:
-    r"""Return the lines that ``\input`` puts into a ``figure`` environment: the caption, and the label fig:NAME."""
-    size = r"\footnotesize " if len(text) > 700 else ""  # or it would not fit into a column with its figure
-    return f"\\caption{{{size}{_escape_latex(for_print(text))}}}\n\\label{{{_label('fig', name)}}}\n"
-
-
-def _label(kind: str, name: str) -> str:
-    return f"{kind}:{re.sub(r'[^A-Za-z0-9_.-]', '-', name)}"
-
-
 def width_beside(figure_width: float) -> float:
     """Return the width in inches of the table that goes with a figure of this width."""
     return min(max(figure_width, 3.0), PAGE_WIDTH)
@@ -286,7 +246,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     in_column = page_width < ONE_COLUMN_BELOW
     table, environment = (table.for_one_column(), "table") if in_column else (table, "table*")
     titles, *rows = table.text
-    escape = latex if table.is_markdown else _escape_latex
+    escape = latex if table.is_markdown else escape_latex
     width = int(page_width * POINTS_PER_INCH)
     panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)
     if len(panels) > 1:
@@ -295,7 +255,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
             panels, rows = stacked, stacked_rows
     caption, notes = split_caption(for_print(table.caption), escape)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
-    reference = _label("tab", label)
+    reference = latex_label("tab", label)
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont"
     title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
     notes_height = LINE_HEIGHT * math.ceil(1.1 * text_width(table.notes) / width)

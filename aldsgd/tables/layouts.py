@@ -70,6 +70,14 @@ def _comment(table: Table) -> str:
     return f"{caption} Columns: {'; '.join(renamed)}." if renamed else caption
 
 
+def _text_beside(cell: Cell | str) -> Any:
+    """Return what the columns of an interval cannot hold, such as why a row has no mean."""
+    value = cell.value if isinstance(cell, Cell) else cell
+    if isinstance(value, Interval):
+        return str(cell) if math.isnan(value.mean) else None
+    return value
+
+
 def to_csv(table: Table) -> str:
     """Comma-separated numbers below one comment line with the caption: ``pandas.read_csv(f, comment="#")``.
 
@@ -85,7 +93,7 @@ def to_csv(table: Table) -> str:
         if any(isinstance(cell, Estimate) for cell in cells):
             for part in ("mean", "low", "high", "n"):
                 columns[f"{name}, {part}"] = [written(getattr(value, part, None)) for value in values]
-            values = [None if isinstance(value, Interval) else value for value in values]
+            values = [_text_beside(cell) for cell in cells]
             if not any(values):
                 continue
         columns[name] = list(map(written, values))

@@ -30,19 +30,6 @@ CONDITIONS = {
 }  # fmt: skip
 #: A heading counts models or datasets instead of naming them if there are more.
 MAX_NAMES = 3
-#: Pattern -> replacement, in this order, for a caption in a paper, whose readers know none of this repository's names.
-FOR_PRINT = {
-    r"^[a-z][\w.]*: (preset \w+[,.] )?": "",
-    r"Preset smoke only shows": "This smoke test only shows",
-    r"Preset cpu is": "This setting is",
-    r"Preset paper uses": "These runs use",
-    r"Preset (mid|long) uses": "These runs use",
-    r"This preset is": "This is",
-    r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
-    r"; docs/\w+\.md has the measurement": "",
-    r" \(`experiments\.\w+`\)": "",
-    r": [\w/]+\.(py|md|toml)(?=\.( |$))": ": see the repository",
-}
 #: Option of AL-DSGD -> (its flag under the paper's name, what it is).
 COEFFICIENTS = {
     "c1": ("--w-n", "averaging weight of the best worker, w_N"),
@@ -50,13 +37,6 @@ COEFFICIENTS = {
     "p1": ("--lambda-n", "force toward the best worker, lambda_N"),
     "p2": ("--lambda-tau", "force toward the maximum-degree worker, lambda_tau"),
 }
-
-
-def for_print(text: str) -> str:
-    """Rewrite a caption for a paper: without names of scripts, presets or files."""
-    for pattern, replacement in FOR_PRINT.items():
-        text = re.sub(pattern, replacement, text)
-    return capitalized(text.strip())
 
 
 def capitalized(text: str) -> str:

@@ -10,8 +10,8 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import names
 from aldsgd.tables.cells import Table
-from aldsgd.tables.latex_tables import figure_caption, to_latex
-from aldsgd.tables.words import for_print
+from aldsgd.tables.latex_tables import to_latex
+from aldsgd.tables.latex_text import figure_caption, for_print
 from experiments.report.named import others
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 from tests.helpers.studies import PAPER_OUTPUTS

@@ -1,0 +1,146 @@
+"""Turn a frame with one row per run into a table of means over seeds, with Student's 95 % intervals.
+
+pandas skips NaN when it averages. Here, a row with a diverged seed or a missed target says so instead of a number, and
+any other mean over fewer seeds than its row has gives their count.
+"""
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, Literal
+
+import pandas as pd
+
+from aldsgd.support.statistics import Interval, mean_interval, verdict
+from aldsgd.tables.cells import Cell, Estimate, Table, heading_row, number
+from aldsgd.tables.words import span
+
+#: A row of a table: heading -> cell.
+Line = dict[str, Cell | str]
+DIVERGED = "A row that says diverged has no mean, because the training of at least one seed diverged."
+
+
+@dataclass(frozen=True)
+class Column:
+    """How the mean of a quantity is written.
+
+    Attributes:
+        digits: The number of decimals, or None for three significant digits.
+        interval: Whether the half-width of the interval is written. A CSV table has its bounds in any case.
+        over: For a paired difference, the frame's column that names the subtracted row.
+        better: Which direction is better. A difference then says "better" or "worse" if its interval allows that, and
+            any other column marks the best value of each block.
+        is_cost: Whether it is the cost of reaching a target, which is NaN for a run that missed the target.
+        unit: The label of its axis in a figure.
+    """
+
+    digits: int | None = 1
+    interval: bool = False
+    over: str = ""
+    better: Literal["higher", "lower", ""] = ""
+    is_cost: bool = False
+    unit: str = ""
+
+    def write(self, value: Interval) -> str:
+        sign, has_width = "+" * bool(self.over), self.interval and value.n > 1
+        if self.digits is None:
+            # Every digit before the point, and as many as the interval can distinguish.
+            digits = max(3, len(f"{abs(value.mean):.0f}")) if abs(value.mean) < 1e6 else 3
+            while (
+                has_width and digits < 6 and abs(float(f"{value.mean:.{digits}g}") - value.mean) > value.half_width / 2
+            ):
+                digits += 1
+            mean, width = f"{value.mean:{sign}z.{digits}g}", number(value.half_width)
+        else:
+            mean, width = f"{value.mean:{sign}z.{self.digits}f}", f"{value.half_width:.{self.digits}f}"
+        word = verdict(value, self.better == "higher") if self.over and self.better else ""
+        if word and float(mean) == 0:  # a bare zero would contradict the word
+            mean, width = f"{value.mean:+.1g}", f"{value.half_width:.1g}"
+        return " ".join(filter(None, (mean, f"± {width}" if has_width else "", word)))
+
+    def cell(self, value: Interval | None, text: str = "") -> Estimate:
+        return Estimate(value, lambda _: text, unit=self.unit, is_difference=bool(self.over))
+
+
+MEAN = Column()
+GAIN = Column(digits=2, interval=True, over="baseline", unit="points")
+
+
+def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column, key: str) -> Estimate:
+    """Return the cell of one quantity. ``row`` has the runs of one row, and ``block`` those of its block."""
+    values, no_mean = row[name].astype(float), Interval(math.nan, math.nan, len(row))
+    if column.over in row and row[column.over].fillna("").eq("").all():
+        return column.cell(None)
+    if diverged := row["diverged"].sum():
+        return column.cell(no_mean, "diverged" if diverged == len(row) else f"{diverged} of {len(row)} diverged")
+    if column.over in row:
+        subtracted = block[block[key].isin(row[column.over]) & block["seed"].isin(row["seed"])]
+        if subtracted["diverged"].any():
+            return column.cell(no_mean, "baseline diverged")
+    if column.is_cost and (missed := values.isna().sum()):
+        return column.cell(None) if column.over else column.cell(no_mean, f"{missed} of {len(row)} seeds miss it")
+    if values.isna().all():
+        return column.cell(None)
+    mean = mean_interval(values.dropna().to_numpy())
+    return column.cell(mean, column.write(mean) + f" (n = {mean.n})" * (mean.n < len(row)))
+
+
+def _mark_best(lines: Sequence[Line], name: str, column: Column) -> None:
+    means = pd.Series([getattr(getattr(line[name], "value", None), "mean", math.nan) for line in lines]).dropna()
+    if len(lines) > 1 and len(means):
+        line = lines[means.idxmax() if column.better == "higher" else means.idxmin()]
+        cell = line[name]
+        assert isinstance(cell, Estimate)
+        line[name] = replace(cell, form=lambda _: f"{cell} (best)")
+
+
+def mean_lines(
+    runs: pd.DataFrame, columns: Mapping[str, Column], keys: Sequence[str] = ("method",), *, with_seeds: bool = False
+) -> list[Line]:
+    """Return the rows of ``means_table``, for a table that has further rows or another arrangement."""
+    lines: list[Line] = []
+    runs = runs.assign(block=runs.get("block", ""), diverged=runs.get("diverged", False))
+    for title, block in runs.groupby("block", sort=False):
+        own, counts = [], []
+        for names, row in block.groupby(list(keys), sort=False, dropna=False):
+            if row["seed"].duplicated().any():
+                raise ValueError(f"the row {names} has a seed twice, which would narrow its interval")
+            line: Line = {key: "" if pd.isna(name) else str(name) for key, name in zip(keys, names, strict=True)}
+            line |= {"seeds": Cell(len(row))} if with_seeds else {}
+            own.append(line | {name: _mean_cell(row, block, name, column, keys[0]) for name, column in columns.items()})
+            counts.append(len(row))
+        for name, column in columns.items():
+            if column.better and not column.over:
+                _mark_best(own, name, column)
+        seeds = f"{span(counts)} seed{'s' * (max(counts) > 1)}"
+        lines += [heading_row(keys[0], f"{title} ({seeds})"), *own] if title else own
+    return lines
+
+
+def table_of_lines(caption: str, lines: Sequence[Mapping[str, Cell | str]], **fields: Any) -> Table:
+    """Return the table of some rows of means. Its caption explains the mark of diverged runs, if there are any."""
+    is_marked = any(isinstance(cell, Estimate) and "diverged" in str(cell) for line in lines for cell in line.values())
+    return Table.of(f"{caption} {DIVERGED}" if is_marked else caption, lines, **{"concise": True, **fields})
+
+
+def means_table(
+    runs: pd.DataFrame,
+    columns: Mapping[str, Column],
+    caption: str,
+    keys: Sequence[str] = ("method",),
+    *,
+    with_seeds: bool = False,
+    **fields: Any,
+) -> Table:
+    """Return the means over seeds, with rows and blocks in the order of the frame.
+
+    Args:
+        runs: One row per run, with ``seed``, the keys and the quantities. Optional columns are ``diverged``, and
+            ``block``, the heading above the rows that are compared with each other.
+        columns: The name of each quantity, which is also its heading -> how it is written.
+        caption: One paragraph.
+        keys: The columns that name a row. A baseline is named by the first.
+        with_seeds: Whether a column counts each row's seeds.
+        **fields: Further fields of the ``Table``, such as its ``title``.
+    """
+    return table_of_lines(caption, mean_lines(runs, columns, keys, with_seeds=with_seeds), **fields)
