@@ -5,7 +5,7 @@ any other mean over fewer seeds than its row has gives their count.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
@@ -13,7 +13,7 @@ import pandas as pd
 
 from aldsgd.support.statistics import Interval, mean_interval, verdict
 from aldsgd.tables.cells import Cell, Estimate, Table, heading_row, number
-from aldsgd.tables.words import span
+from aldsgd.tables.setting import span
 
 #: A row of a table: heading -> cell.
 Line = dict[str, Cell | str]
@@ -25,6 +25,7 @@ class Column:
     """How the mean of a quantity is written.
 
     Attributes:
+        scale: The factor from the frame's unit to the table's, such as 100 for percent.
         digits: The number of decimals, or None for three significant digits.
         interval: Whether the half-width of the interval is written. A CSV table has its bounds in any case.
         over: For a paired difference, the frame's column that names the subtracted row.
@@ -34,6 +35,7 @@ class Column:
         unit: The label of its axis in a figure.
     """
 
+    scale: float = 1
     digits: int | None = 1
     interval: bool = False
     over: str = ""
@@ -59,11 +61,19 @@ class Column:
         return " ".join(filter(None, (mean, f"± {width}" if has_width else "", word)))
 
     def cell(self, value: Interval | None, text: str = "") -> Estimate:
-        return Estimate(value, lambda _: text, unit=self.unit, is_difference=bool(self.over))
+        return Estimate(value, lambda _: text, text, unit=self.unit, is_difference=bool(self.over))
+
+    def of(self, seeds: Iterable[float]) -> Estimate:
+        """Return the cell of the mean of one value per seed. A NaN is not skipped, and is taken for a diverged run."""
+        values = [self.scale * value for value in seeds]
+        if not values:
+            return self.cell(None)
+        mean = mean_interval(values)
+        return self.cell(mean, self.write(mean) if math.isfinite(mean.mean) else "diverged")
 
 
-MEAN = Column()
-GAIN = Column(digits=2, interval=True, over="baseline", unit="points")
+ACCURACY = Column(scale=100)
+GAIN = Column(scale=100, digits=2, interval=True, over="baseline", unit="points")
 
 
 def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column, key: str) -> Estimate:
@@ -79,10 +89,8 @@ def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column
             return column.cell(no_mean, "baseline diverged")
     if column.is_cost and (missed := values.isna().sum()):
         return column.cell(None) if column.over else column.cell(no_mean, f"{missed} of {len(row)} seeds miss it")
-    if values.isna().all():
-        return column.cell(None)
-    mean = mean_interval(values.dropna().to_numpy())
-    return column.cell(mean, column.write(mean) + f" (n = {mean.n})" * (mean.n < len(row)))
+    cell, count = column.of(values.dropna()), values.count()
+    return replace(cell, form=lambda _: f"{cell} (n = {count})") if 0 < count < len(row) else cell
 
 
 def _mark_best(lines: Sequence[Line], name: str, column: Column) -> None:
@@ -92,6 +100,14 @@ def _mark_best(lines: Sequence[Line], name: str, column: Column) -> None:
         cell = line[name]
         assert isinstance(cell, Estimate)
         line[name] = replace(cell, form=lambda _: f"{cell} (best)")
+
+
+def describe_seeds(runs: pd.DataFrame, keys: Sequence[str]) -> str:
+    """Return the sentence that says how many runs a number is made from. ``keys`` distinguish the rows."""
+    counts = runs.groupby(list(keys))["seed"].nunique()
+    if counts.max() == 1:
+        return "Each number comes from a single run."
+    return f"Means over {span(counts)} seeds; ± gives the 95 % interval."
 
 
 def mean_lines(
@@ -112,8 +128,7 @@ def mean_lines(
         for name, column in columns.items():
             if column.better and not column.over:
                 _mark_best(own, name, column)
-        seeds = f"{span(counts)} seed{'s' * (max(counts) > 1)}"
-        lines += [heading_row(keys[0], f"{title} ({seeds})"), *own] if title else own
+        lines += [heading_row(keys[0], f"{title} ({span(counts, 'seed')})"), *own] if title else own
     return lines
 
 

@@ -9,6 +9,7 @@ from aldsgd.data.catalogue import DATASETS
 from aldsgd.records.keys import file_name_only, without_folders
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.paths import PATH_PREFIXES
+from aldsgd.tables.setting import listed, span
 from aldsgd.training.options import TrainingOptions
 
 #: Recorded name of a data set or a model -> what a reader calls it, where that is another.
@@ -43,22 +44,10 @@ def capitalized(text: str) -> str:
     return text[:1].upper() + text[1:]
 
 
-def listed(values: Iterable) -> str:
-    """a, b and c."""
-    *others, last = map(str, values)
-    return f"{', '.join(others)} and {last}" if others else last
-
-
 def precision_note(precisions: Iterable[str | None]) -> str:
     """Return ", in bf16" for runs in that precision. Nothing is said if all have the default, float32."""
     distinct = dict.fromkeys(precision or TrainingOptions.precision for precision in precisions)
     return f", in {listed(distinct)}" if distinct.keys() - {TrainingOptions.precision} else ""
-
-
-def span(numbers: Iterable[int]) -> str:
-    """ "8 to 20", or "8" where all are."""
-    found = sorted(numbers)
-    return " to ".join(map(str, dict.fromkeys((found[0], found[-1]))))
 
 
 def without_folder(value: str) -> str:

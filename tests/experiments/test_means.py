@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from aldsgd.tables.layouts import to_csv
-from aldsgd.tables.means import DIVERGED, GAIN, MEAN, Column, means_table
+from aldsgd.tables.means import DIVERGED, GAIN, Column, means_table
 
 
 @pytest.fixture
@@ -20,7 +20,7 @@ def runs() -> pd.DataFrame:
             "seed": [0, 1, 2] * 2,
             "diverged": False,
             "worst": [80.0, 81, 82, 82, 84, 86],
-            "gain": [math.nan] * 3 + [2, 3, 4],
+            "gain": [math.nan] * 3 + [0.02, 0.03, 0.04],
         }
     )
 
@@ -44,7 +44,7 @@ def test_means_have_students_interval(runs):
 )
 def test_a_diverged_seed_leaves_no_mean(runs, run, expected):
     runs.loc[run, "diverged"] = True  # its numbers are finite
-    table = means_table(runs, {"worst": MEAN, "gain": GAIN}, "Caption.")
+    table = means_table(runs, {"worst": Column(), "gain": GAIN}, "Caption.")
     assert table.text[2:] == expected and DIVERGED in table.caption
     numbers = pd.read_csv(io.StringIO(to_csv(table)), comment="#").iloc[run // 3]
     assert math.isnan(numbers["worst, mean"]) and numbers["worst"] == "1 of 3 diverged"
@@ -58,4 +58,4 @@ def test_no_seed_is_dropped_in_silence(runs):
 
 def test_a_seed_counts_once(runs):
     with pytest.raises(ValueError, match="a seed twice"):
-        means_table(pd.concat([runs, runs]), {"worst": MEAN}, "")
+        means_table(pd.concat([runs, runs]), {"worst": Column()}, "")
