@@ -1,15 +1,11 @@
 """The command line of every figure. Importing it loads no matplotlib, so that ``--help`` is quick."""
 
-import argparse
 import sys
 from pathlib import Path
 
-from aldsgd.plots.widths import WIDTH_RANGE
-from aldsgd.support.errors import brief
+from aldsgd.plots.options import OUT_HELP, OWN_FIGURES, add_style_options  # noqa: F401
 from experiments.running.options import Parser
 
-WIDTHS_HELP = "width of the figures in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
-OWN_FIGURES = Path("my_figures")
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
@@ -25,37 +21,12 @@ examples:
   python -m figures.all --results my_results --out my_results   from your own runs"""
 
 
-def _width(text: str) -> float:
-    least, most = WIDTH_RANGE
-    try:
-        if least <= (inches := float(text)) <= most:
-            return inches
-    except ValueError:
-        pass
-    raise argparse.ArgumentTypeError(f"{brief(text)} is not a number of inches from {least:g} to {most:g}")
-
-
-def add_style_options(parser: argparse.ArgumentParser) -> None:
-    """Add --width and --style for ``sheets.requested``. A user's method keeps an option that has one of these names."""
-    parser.set_defaults(figure_width=None, figure_style=None)
-    group = parser.add_argument_group("style of the figures")
-    if "--width" not in parser._option_string_actions:
-        group.add_argument("--width", dest="figure_width", type=_width, metavar="INCHES", help=WIDTHS_HELP)
-    if "--style" not in parser._option_string_actions:
-        described = "matplotlib style file with your fonts and sizes, or the name of a built-in style"
-        group.add_argument("--style", dest="figure_style", type=Path, metavar="FILE", help=described)
-
-
 def parser(name: str) -> Parser:
     """The options of ``figures.NAME``."""
     one_figure = f"Draw {name} from the recorded runs, as PDF and PNG. The caption is written to a text file."
     p = Parser(description=DESCRIPTION_OF_ALL if name == "all" else one_figure)
     p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
-    p.add_argument(
-        "--out",
-        type=Path,
-        help="output folder (default: my_figures; with --width 3.5, its subfolder column)",
-    )
+    p.add_argument("--out", type=Path, help=OUT_HELP)
     if name == "all":
         selection = p.add_mutually_exclusive_group()
         selection.add_argument("--paper", action="store_true", help="draw only the paper's six figures")

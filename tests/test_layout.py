@@ -24,7 +24,8 @@ LAYERS = [
     ["aldsgd.tracking", "aldsgd.support.pool"],
     ["aldsgd.records"],
     ["aldsgd.files"],
-    ["aldsgd.plots.widths", "aldsgd.plots.sheets", "aldsgd.plots.leaders"],  # a Result draws who leads
+    ["aldsgd.plots.widths", "aldsgd.plots.sheets", "aldsgd.plots.style_files"],
+    ["aldsgd.plots.leaders"],  # a Result draws who leads
     ["aldsgd.data"],
     ["aldsgd.graphs"],
     ["aldsgd.method", "aldsgd.graphs.schedules"],
@@ -45,7 +46,7 @@ LAYERS = [
     ["experiments.study"],
     ["experiments.report"],
     ["experiments.studies.common"],
-    ["figures"],
+    ["figures", "aldsgd.plots.command"],  # which finds the logs of a folder if it is given none
     ["experiments.cli", "experiments.running.script"],
     ["experiments", "paper_tables", "theory_report"],
 ]

@@ -4,14 +4,11 @@ The layouts were designed for text of 7 to 8 points. Larger text magnifies the d
 of 14 points gets the layout of a page of 7 inches.
 """
 
-import logging
-import os
-import tempfile
 import warnings
 from collections.abc import Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
-from logging.handlers import BufferingHandler
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
@@ -22,8 +19,7 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.text import Annotation
 
-from aldsgd.plots.widths import PAGE_WIDTH, WIDTH_RANGE
-from aldsgd.support.errors import ConfigError, one_line, plain
+from aldsgd.plots.widths import PAGE_WIDTH
 
 SMALLEST = 6.5  # points: no text is smaller, unless the user asks for it
 RC = {
@@ -78,72 +74,12 @@ _LENGTHS = (
     *(f"{axis}tick.major.{length}" for axis in "xy" for length in ("width", "size", "pad")),
 )
 _DESIGN_POINTS = 7
-#: The layout code relies on these, and labels contain characters such as % that are commands to TeX.
-_FIXED = ("axes.titlelocation", "figure.autolayout", "text.parse_math", "text.usetex", "backend")
-_MOST_BYTES, _MOST_POINTS, _MOST_DPI = 2**20, 100, 1200
 _USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings", default=None)
-
-
-def _parse_style(path: Path) -> dict[str, Any]:
-    from aldsgd.files.encodings import content_of, text_of
-
-    if not os.path.isfile(path):
-        raise ConfigError(f"--style {path} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
-    content = content_of(path, _MOST_BYTES)
-    logger, problems = logging.getLogger("matplotlib"), BufferingHandler(_MOST_BYTES)
-    with tempfile.TemporaryDirectory() as folder:
-        copy = Path(folder, "style")  # matplotlib reads only UTF-8, and only logs what it cannot read
-        copy.write_text(text_of(content, path)[0], encoding="utf-8")
-        logger.addHandler(problems)
-        try:
-            settings = dict(matplotlib.rc_params_from_file(copy, use_default_template=False))
-        finally:
-            logger.removeHandler(problems)
-    messages = [" ".join(record.getMessage().split()) for record in problems.buffer]
-    for message in messages:
-        if not message.startswith("Duplicate key"):
-            cause = message.partition(" You probably need")[0].replace(f" in file {copy!r}", "")
-            raise ConfigError(f"--style {path} cannot be read: {plain(cause.replace(f' in file {copy}', ''))}")
-    return settings
-
-
-def _installed_fonts(settings: Mapping[str, Any]) -> list[str]:
-    """Return the style's font families that are installed. matplotlib would complain about the others for each text."""
-    installed = []
-    with matplotlib.rc_context(settings):
-        for family in settings.get("font.family", ["sans-serif"]):
-            try:
-                font_manager.findfont(font_manager.FontProperties(family=[family]), fallback_to_default=False)
-                installed.append(family)
-            except ValueError:
-                warnings.warn(f"the style's font {plain(family)} is not installed, so it is not used", stacklevel=3)
-    return installed or [str(RC["font.family"])]
-
-
-def read_style(name: Path | str) -> dict[str, Any]:
-    """Return the settings of a matplotlib style file or of a built-in style. Raises ConfigError for an invalid one."""
-    is_built_in = str(name) in matplotlib.style.library and not os.path.isfile(name)
-    settings = dict(matplotlib.style.library[str(name)]) if is_built_in else _parse_style(Path(name))
-    if settings.get("text.usetex"):
-        warnings.warn("the style's text.usetex is ignored: matplotlib typesets the labels itself", stacklevel=2)
-    settings = {key: value for key, value in settings.items() if key not in _FIXED}
-    limits: list[tuple[str, Any, float, float]] = [
-        ("text size", size, 1, _MOST_POINTS) for size in _text_sizes(settings).values()
-    ]
-    limits += [(key, settings[key], 10, _MOST_DPI) for key in ("figure.dpi", "savefig.dpi") if key in settings]
-    limits += [("figure width", settings["figure.figsize"][0], *WIDTH_RANGE)] if "figure.figsize" in settings else []
-    for what, value, least, most in limits:
-        if value != "figure" and not least <= value <= most:
-            raise ConfigError(f"--style {name}: the {what} must be from {least:g} to {most:g}, not {value:g}")
-    try:
-        return settings | {"font.family": _installed_fonts(settings)}
-    except ValueError as error:
-        raise ConfigError(f"--style {name} cannot be used: {one_line(error)}") from None
 
 
 @contextmanager
 def restyled(settings: Mapping[str, Any]) -> Iterator[None]:
-    """Apply matplotlib settings, such as those of ``read_style``, to the figures that are made within the block."""
+    """Apply matplotlib settings, such as those of a style file, to the figures that are made within the block."""
     token = _USER_SETTINGS.set(settings)
     try:
         yield
@@ -154,7 +90,7 @@ def restyled(settings: Mapping[str, Any]) -> Iterator[None]:
 @contextmanager
 def requested(width: float | None, style: Path | None) -> Iterator[float]:
     """Apply the options --width and --style within the block, and give it the width in inches."""
-    settings = {} if style is None else read_style(style)
+    settings = {} if style is None else import_module("aldsgd.plots.style_files").read_style(style)
     width = width or settings.get("figure.figsize", [PAGE_WIDTH])[0]
     with restyled(settings):
         if width < (enough := _CROWDED_BELOW * _magnification(width)) - 0.01:
@@ -164,6 +100,11 @@ def requested(width: float | None, style: Path | None) -> Iterator[float]:
 
 def _user_settings() -> Mapping[str, Any]:
     return _USER_SETTINGS.get() or {}
+
+
+def users_cycle() -> list[dict[str, Any]]:
+    """Return the entries of ``axes.prop_cycle`` in the user's style. It is empty if the style has none."""
+    return list(_user_settings().get("axes.prop_cycle", ()))
 
 
 def _text_sizes(settings: Mapping[str, Any]) -> dict[str, float]:

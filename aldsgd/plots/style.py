@@ -9,9 +9,11 @@ import textwrap
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
+from string import ascii_lowercase
 from weakref import WeakKeyDictionary
 
 import numpy as np
+import pandas as pd
 from matplotlib import rcParams
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -28,9 +30,11 @@ from aldsgd.plots.sheets import (
     magnification,
     magnify_marks,
     narrow,
+    sheet,
     small,
     warn_if_too_high,
 )
+from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.support.forked import run_all
 from aldsgd.support.inline_figure import InlineFigure
 from aldsgd.support.outputs import write_output
@@ -39,6 +43,7 @@ from aldsgd.tables.escaping import escape_formula, printable
 from aldsgd.tables.headings import shown_label
 from aldsgd.tables.latex_tables import figure_caption
 
+Plot = Callable[[pd.DataFrame], Figure]
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another
 MOST_PIECES = 5  # lines into which one word is broken
@@ -151,6 +156,8 @@ def brief(label: str) -> str:
 
 #: The parts of each figure's caption. They are written to a text file and never drawn into the image.
 CAPTIONS: WeakKeyDictionary[Figure, list[str]] = WeakKeyDictionary()
+#: The frame that was handed to seaborn for each figure. It is written to NAME.source.csv.
+SOURCES: WeakKeyDictionary[Figure, pd.DataFrame] = WeakKeyDictionary()
 
 
 def caption(fig: Figure, text: str, first: bool = False) -> None:
@@ -158,6 +165,24 @@ def caption(fig: Figure, text: str, first: bool = False) -> None:
     parts = CAPTIONS.setdefault(fig, [])
     position = 0 if first else len(parts)
     parts[position:position] = [line.replace(r"\$", "$") for line in text.splitlines() if line]
+
+
+def describe(fig: Figure, source: pd.DataFrame, *sentences: str) -> Figure:
+    """Give a figure the frame that it shows and the sentences of its caption, and return it."""
+    SOURCES[fig] = source
+    caption(fig, " ".join(filter(None, sentences)))
+    return fig
+
+
+def panel_letter(axes: Axes) -> str:
+    index = axes.figure.axes.index(axes)
+    return ascii_lowercase[index % 26] * (1 + index // 26)
+
+
+def letter_panels(fig: Figure) -> None:
+    """Begin the title of each of several panels with the letter by which the caption and the source data name it."""
+    for axes in fig.axes if len(fig.axes) > 1 else ():
+        axes.set_title(f"({panel_letter(axes)}) {axes.get_title(loc='left')}".strip(), loc="left")
 
 
 def heading(fig: Figure, text: str) -> None:
@@ -265,8 +290,23 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     if text := caption_of(fig):
         write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
         write_output(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
-    if len(values := source_data.source_table(fig)):
+    if len(values := SOURCES.get(fig, source_data.source_table(fig))):
         text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
         table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")
         write_output(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
     return written
+
+
+def make(plot: Plot, log: pd.DataFrame, width: float = PAGE_WIDTH) -> Figure:
+    """Return ``plot(log)`` in the project's style, for example to change it in a notebook."""
+    with sheet(width):
+        fig = plot(log)
+        tidy(fig)
+        fig.draw_without_rendering()  # creates the ticks while the style sheet applies
+        return fig
+
+
+def draw(plot: Plot, log: pd.DataFrame, stem: Path, width: float = PAGE_WIDTH) -> list[Path]:
+    """Make ``plot(log)`` in the project's style, and ``save`` it."""
+    with sheet(width):
+        return save(plot(log), stem)

@@ -11,6 +11,7 @@ from matplotlib.text import Text
 
 from aldsgd import ConfigError
 from aldsgd.plots import sheets
+from aldsgd.plots.style_files import read_style
 from baselines.discovery import SPARE
 from experiments import communication, convergence
 from figures import style
@@ -74,7 +75,7 @@ def test_the_convergence_figure_fits_a_slide(tmp_path):
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_style_file_is_read_in_the_usual_encodings(encoding, tmp_path):
     (tmp_path / "style").write_bytes("font.size : 12  # größer\r\n".encode(encoding))
-    assert sheets.read_style(tmp_path / "style")["font.size"] == 12
+    assert read_style(tmp_path / "style")["font.size"] == 12
 
 
 @pytest.mark.parametrize(
@@ -84,14 +85,14 @@ def test_a_style_file_is_read_in_the_usual_encodings(encoding, tmp_path):
 def test_a_bad_style_file_gives_one_line_with_the_cause(text, cause, tmp_path, capsys):
     (tmp_path / "style").write_text(text)
     with pytest.raises(ConfigError, match=cause) as raised:
-        sheets.read_style(tmp_path / "style")
+        read_style(tmp_path / "style")
     assert "\n" not in str(raised.value) and capsys.readouterr().err == ""
 
 
 def test_a_missing_font_is_named_once(tmp_path):
     (tmp_path / "style").write_text("font.family: No Such Font, serif")
     with pytest.warns(UserWarning, match="No Such Font"):
-        assert sheets.read_style(tmp_path / "style")["font.family"] == ["serif"]
+        assert read_style(tmp_path / "style")["font.family"] == ["serif"]
 
 
 #: Colours that are closer than this are hard to distinguish.
