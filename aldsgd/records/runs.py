@@ -146,7 +146,7 @@ class Run:
             raise ConfigError(f"{self.file} cannot be read ({error}): {self.again}, and train it again") from None
 
     @cached_property
-    def _cells(self) -> dict[str, np.ndarray]:
+    def cells(self) -> dict[str, np.ndarray]:
         """Each column by its name. The worker of the network's rows is NaN, with which comparisons are false."""
         names, lines = self._lines
         return dict(zip(names, self._numbers(lines).T, strict=True))
@@ -172,7 +172,7 @@ class Run:
     @cached_property
     def network(self) -> "pd.DataFrame":
         """Rows of the whole network, one per epoch, without the columns that only workers have."""
-        rows = np.isnan(self._cells["worker"])
+        rows = np.isnan(self.cells["worker"])
         return self._frame(rows, lambda name: name != "worker" and not name.startswith(_OF_ONE_MODEL))
 
     @cached_property
@@ -190,16 +190,28 @@ class Run:
         apart = part < (self.config.get("test_images") or np.inf) and not last.all()
         return ~(last & apart)
 
+    @cached_property
+    def has_diverged(self) -> np.ndarray:
+        """For each evaluation, whether the run had diverged by then: its loss had exploded, or was not finite."""
+        extra = self.meta.get("extra", {})
+        diverged = ~np.isfinite(self.series(f"mean_{self.metrics[0]}"))
+        if "diverged" not in extra:  # early records do not say it
+            diverged |= ~np.isfinite(self.series("train_loss"))
+        elif extra["diverged"] is not None:
+            diverged |= self.series("step") > extra["diverged"]
+            diverged[-1] = True  # in virtual time, the logged step is the mean over the workers
+        return np.logical_or.accumulate(diverged)
+
     def series(self, column: str, *, on_curve: bool = False) -> np.ndarray:
         """Return a column of ``network``, or of ``curve``. Making a frame for each run would slow the tables down."""
-        values = self._cells[column][np.isnan(self._cells["worker"])]
+        values = self.cells[column][np.isnan(self.cells["worker"])]
         return values[self.on_curve] if on_curve else values
 
     def by_worker(self, column: str) -> np.ndarray:
         """Return a column of ``workers`` as an array (workers, evaluations)."""
-        workers = self._cells["worker"]
+        workers = self.cells["worker"]
         numbers = np.unique(workers[workers < self.config.get("workers", math.inf)])
-        return np.stack([self._cells[column][workers == number] for number in numbers])
+        return np.stack([self.cells[column][workers == number] for number in numbers])
 
     @cached_property
     def final(self) -> dict[str, float]:
@@ -214,19 +226,24 @@ class Run:
     @property
     def workers(self) -> "pd.DataFrame":
         """Rows of the single workers, one per epoch and worker, without the columns of the network."""
-        rows = self._cells["worker"] < self.config.get("workers", math.inf)
-        return self._frame(rows, lambda name: name in (*WHOLE, "train_loss") or name.startswith(_OF_ONE_MODEL))
+        rows = self.cells["worker"] < self.config.get("workers", math.inf)
+        return self._frame(rows, self.is_of_workers)
+
+    @staticmethod
+    def is_of_workers(column: str) -> bool:
+        """Return whether the workers' rows have values in a column."""
+        return column in (*WHOLE, "train_loss") or column.startswith(_OF_ONE_MODEL)
 
     def ends(self, column: str) -> dict[int, float]:
         """Return worker -> its value in a column at the last epoch."""
-        own, epochs = self._cells["worker"] < self.config.get("workers", math.inf), self._cells["epoch"]
+        own, epochs = self.cells["worker"] < self.config.get("workers", math.inf), self.cells["epoch"]
         last = own & (epochs == epochs[own].max(initial=0))
-        workers, values = (self._cells[name][last].tolist() for name in ("worker", column))
+        workers, values = (self.cells[name][last].tolist() for name in ("worker", column))
         return dict(zip(map(int, workers), values, strict=True))
 
     def _frame(self, rows: np.ndarray | slice, kept: Callable[[str], bool]) -> "pd.DataFrame":
         """Some rows of the columns whose name is ``kept``; training needs no pandas."""
-        columns = {name: cells[rows] for name, cells in self._cells.items() if kept(name)}
+        columns = {name: cells[rows] for name, cells in self.cells.items() if kept(name)}
         # Much quicker than ``astype`` of a frame, and tables ask for hundreds.
         for name in WHOLE:
             if name in columns and not np.isnan(columns[name]).any():

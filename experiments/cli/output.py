@@ -15,8 +15,8 @@ from aldsgd.support.forked import reporting, run_all
 from aldsgd.support.outputs import write_beside
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import width_beside
+from aldsgd.tables.setting import describe_setting
 from experiments.report.layouts import print_table, to_latex
-from experiments.report.paper.wording import SETTING, setting
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
 from experiments.study.results import Results
@@ -63,11 +63,10 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
-    if SETTING not in table.caption:
+    if "Setting:" not in table.caption:
         print_table(table, wide)
         return
-    shown = results.without_missing_rows()
-    subject, described, notes = table.caption.partition(setting(shown))
+    subject, described, notes = table.caption.partition(describe_setting(results.log))
     print_table(table._replace(caption=subject + described), wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)

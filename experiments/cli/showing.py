@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from aldsgd.plots.options import OWN_FIGURES
 from aldsgd.records.listings import lists
 from aldsgd.support.commands import find
 from aldsgd.tables.words import listed
@@ -16,9 +17,8 @@ from experiments.running.configuration import Planned
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
-from experiments.study.definition import Study
+from experiments.study.definition import Study, takes_log
 from experiments.study.overrides import flag_of
-from figures.options import OWN_FIGURES
 
 
 def announce(request: Request) -> None:
@@ -111,6 +111,10 @@ def _print_missing_runs(request: Request, study: Study) -> None:
         print("", training_hint(configs, request.preset, command, request.execution), sep="\n")
 
 
+def _apply(verdicts, results) -> list[str]:
+    return verdicts(results.log if takes_log(verdicts) else results)
+
+
 def _print_answers(request: Request) -> None:
     """Print the answers below the table of a request, from all recorded seeds of the preset that they are made for."""
     study, preset = request.study, request.study.verdict_preset
@@ -121,6 +125,6 @@ def _print_answers(request: Request) -> None:
     else:
         judged = study.load(request.options.results or default_folder([study], preset), preset)
         notice = [f"The answers below use only preset {preset}, and not preset {request.preset}."]
-    if (judged.has_runs or not notice) and (answers := study.verdicts(judged)):
-        by_seed = study.verdicts_by_seed(judged) if request.options.details and study.verdicts_by_seed else []
+    if (judged.has_runs or not notice) and (answers := _apply(study.verdicts, judged)):
+        by_seed = _apply(study.verdicts_by_seed, judged) if request.options.details and study.verdicts_by_seed else []
         print(*(f"\n{wrapped(paragraph)}" for paragraph in (*notice, *answers, *by_seed)), sep="\n")

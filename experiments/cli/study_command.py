@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
+from aldsgd.plots.options import OWN_FIGURES, add_style_options
 from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.support.forked import reporting
 from experiments.cli.changes import add_method_options, add_override_options
@@ -18,7 +19,6 @@ from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser,
 from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
 from experiments.study.lookup import loading_once
-from figures.options import OWN_FIGURES, add_style_options
 
 
 def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:

@@ -1,12 +1,4 @@
-"""What the presets stand for, and the methods side by side: shared settings, so that equal runs are trained once.
-
-smoke: the bundled digits, seconds. cpu: real images, a small network, a subset and few epochs, for two CPU cores. mid:
-all of CIFAR-10, a network that learns, 20 epochs (12 for breadth), CPU hours. long: the same for 200 epochs. paper: the
-released code's setting.
-Learning rates: the paper's was tuned for D-PSGD and reused for every method, and so are those here: of each data set's
-grid, the one at which D-PSGD's mean worker ends best with a seed that no experiment uses (``tuning``); each
-method's own is in ``experiments.shared.rates``. They drop by 10 at half and at three quarters, as the paper's do.
-"""
+"""The settings and the lists of methods that our own studies share. The presets are in ``experiments/settings.py``."""
 
 from collections.abc import Callable
 from typing import Any
@@ -15,41 +7,22 @@ from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments.running.configuration import RunConfig
+from experiments.settings import CIFAR10, CIFAR100, CPU, GRAPH, LEVELS, LONG, MID, MID_SEEDS, PAPER, SEEDS, SMOKE  # noqa: F401
 
 #: One run of an experiment: the label of its curve or table row, and its configuration; third, the name of the
 #: condition under which methods are compared, where that does not follow from the configurations.
 Entry = tuple[str, RunConfig] | tuple[str, RunConfig, str]
-SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4), "paper": (0, 1, 2, 3, 4)}
-#: Of the experiments that have a preset mid.
-MID_SEEDS = SEEDS | {"mid": (0, 1, 2, 3, 4)}
 TUNING_SEED = 100
-#: The sparsest single graph of the paper that connects all workers; a tree with degrees 1, 2 and 3.
-GRAPH = "paper:53.8"
-LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
 
 #: Runs recorded before statistics were re-estimated from images augmented as in training.
 PLAIN: dict[str, Any] = {"batchnorm": "reestimated"}
 
-SMOKE = RunConfig(
-    dataset="digits", model="mlp", train_images=256, test_images=64, graph=GRAPH, lr=0.1, epochs=2, **PLAIN
-)
-CPU_CIFAR10 = RunConfig(
-    dataset="cifar10", model="cnn", train_images=6000, test_images=2000, bn_images=1024, augment=True, **PLAIN,
-    graph=GRAPH, lr=0.8, lr_drops=((4, 0.1), (6, 0.1)), epochs=8, eval_every=2,
-)  # fmt: skip
-CPU_CIFAR100 = CPU_CIFAR10.but(dataset="cifar100")
+CPU_CIFAR10, PAPER_CIFAR10, PAPER_CIFAR100 = CPU, PAPER, CIFAR100["paper"]
 # Only tested at the end: its experiments ask where methods end, and there are many.
 CPU_FASHION = RunConfig(
     dataset="fashionmnist", model="mlp", train_images=10000, test_images=2000, **PLAIN,
     graph=GRAPH, lr=0.2, lr_drops=((4, 0.1), (6, 0.1)), epochs=8, eval_every=8,
 )  # fmt: skip
-#: The end is tested under three policies of BatchNorm; the tests before it take a part of the images.
-MID = RunConfig(
-    dataset="cifar10", model="resnet_small", augment=True, graph=GRAPH, also=("own", "fresh"),
-    lr=0.4, lr_drops=((10, 0.1), (15, 0.1)), epochs=20, interim_images=2000,
-)  # fmt: skip
-#: As long as the paper's, with the network of preset mid.
-LONG = MID.but(lr_drops=((100, 0.1), (150, 0.1)), epochs=200, eval_every=5)
 #: A tenth of an hour where the others take one; which images it has follows from the seed.
 MID_FASHION = RunConfig(
     dataset="fashionmnist", model="mlp", train_images=10000, resample=True,
@@ -74,14 +47,6 @@ ALONE = {
     f"{base.model}, alone": base.but(workers=1, graph="complete", also=(), eval_every=base.epochs, interim_images=None)
     for base in (MID, MID_CNN)
 }
-PAPER_CIFAR10 = RunConfig(
-    dataset="cifar10", model="resnet50_narrow", augment=True, graph=GRAPH,
-    lr=0.4, lr_drops=((100, 0.1), (150, 0.1)), epochs=200, eval_every=5,
-)  # fmt: skip
-PAPER_CIFAR100 = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10_authors")
-
-CIFAR10 = {"smoke": SMOKE, "cpu": CPU_CIFAR10, "mid": MID, "long": LONG, "paper": PAPER_CIFAR10}
-CIFAR100 = {"smoke": SMOKE.but(model="logistic"), "cpu": CPU_CIFAR100, "paper": PAPER_CIFAR100}
 #: Experiments that need many runs: small images and an MLP at cpu scale, the paper's setting otherwise.
 SMALL = {"smoke": SMOKE, "cpu": CPU_FASHION, "mid": MID_FASHION, "paper": PAPER_CIFAR10}
 

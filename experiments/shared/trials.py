@@ -10,6 +10,24 @@ AUTHORS_SCHEDULE = "with the authors' schedule, without rotation"
 EQUAL_TERMS = "on equal terms"
 EQUAL_TERMS_ONE_GRAPH = "on equal terms, without rotation"
 
+#: Base algorithm -> its name in every table and figure.
+BASE_NAMES = {"dpsgd_released": "authors' D-PSGD", "dpsgd": "D-PSGD", "matcha": "MATCHA"}
+#: Labels that stand for several methods -> the role that follows the method's name.
+_ROLES = {
+    **dict.fromkeys(("D-PSGD", "AL-DSGD", "AL-DSGD on D-PSGD"), ""),
+    "D-PSGD (baseline)": " (baseline)",
+    "D-PSGD (control)": " (control)",
+    "D-PSGD, every edge": " (every edge)",
+    "D-PSGD, matchings exchanged": " (matchings exchanged)",
+    "AL-DSGD on D-PSGD, two graphs": " (two graphs)",
+}
+#: Labels that stored lists have for the parts of AL-DSGD -> their names.
+_PARTS = {
+    "force only": "pull only",
+    "best worker only": "lowest-loss leader only",
+    "maximum-degree worker only": "highest-degree leader only",
+}
+
 
 @dataclass(frozen=True)
 class Trial:
@@ -44,6 +62,27 @@ def is_variant(config: RunConfig) -> bool:
 def is_whole_al_dsgd(label: str, config: RunConfig) -> bool:
     """Return whether a row has AL-DSGD itself, and not one of its parts, as most rows of the ablation have."""
     return config.method == "aldsgd" and label.startswith("AL-DSGD")
+
+
+def method_name(trial: Trial) -> str:
+    """Return the name that readers see for a row.
+
+    A label is unique only within its block: "D-PSGD" stands for the authors' D-PSGD in one block, and for standard
+    D-PSGD in the next. The name follows from the configuration, so a method has the same one everywhere.
+    """
+    label, config = trial.label, trial.config
+    base = BASE_NAMES.get(base_algorithm(config))
+    if base is not None and is_variant(config):
+        name, on, rest = label.partition(" on ")
+        return f"{name} on {base}{_ROLES.get(f'AL-DSGD{on}{rest}', '')}"
+    if base is None or label not in _ROLES:
+        return _PARTS.get(label, label)
+    return (f"AL-DSGD on {base}" if config.method == "aldsgd" else base) + _ROLES[label]
+
+
+def base_algorithm(config: RunConfig) -> str:
+    """Return the method that decides which edges a run uses."""
+    return config.core if config.method == "aldsgd" or is_variant(config) else config.method
 
 
 def equivalent_configs(config: RunConfig) -> list[RunConfig]:

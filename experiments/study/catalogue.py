@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
+from typing import TYPE_CHECKING
 
 from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support import installation
@@ -18,6 +19,9 @@ from aldsgd.support.errors import ConfigError
 from experiments.shared.scales import SEEDS
 from experiments.study.definition import MIN_SHARE, Study
 from experiments.study.listed_study import ListedStudy
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 #: Commands that work on the studies, and so are none themselves.
 ENTRY_POINTS = ("experiments.all", "experiments.download", "experiments.run", "figures.all", "paper_tables")
@@ -137,6 +141,24 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     if not studies:
         raise no_lists or ConfigError(f"{folder} has no runs of the paper's six experiments; leave out --paper")
     return list({study.output: study for study in studies}.values())
+
+
+def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: bool = False) -> "pd.DataFrame":
+    """Return the log of a study by its name, by default of the largest preset that has enough runs."""
+    if name.endswith("_extended"):
+        study = listed_study(name.removesuffix("_extended"))
+        return study.load(folder, preset).log.assign(study=name)
+    results = (load_study(name) if name in registry() else study_named(name)).load(folder, preset)
+    return results.full_log if full else results.log
+
+
+def folder_logs(folder: Path | str, *, paper_only: bool = False) -> list[tuple[Study, "pd.DataFrame"]]:
+    """Return the studies that were run in a folder, each with the logs to show. Raises ConfigError without any."""
+    return [
+        (study, study.load(folder, name.partition(".")[2]).log)
+        for study in recorded_studies(folder, paper_only=paper_only)
+        for name in study.output_names(folder)
+    ]
 
 
 def default_folder(studies: Sequence[Study] = (), preset: str | None = None) -> str:

@@ -6,10 +6,10 @@ from dataclasses import dataclass, replace
 from functools import partial
 from inspect import signature
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from aldsgd.records.listings import lists
-from aldsgd.support.commands import call, find, registry
+from aldsgd.records.listings import MissingRuns, lists
+from aldsgd.support.commands import call, call_for_list, find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.running.configuration import RunConfig, linked
@@ -17,6 +17,9 @@ from experiments.shared.trials import Trial
 from experiments.study.lookup import list_entries, load_rows, remembered
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results, describe_missing
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
@@ -166,6 +169,27 @@ class Study:
         load = partial(self.load_planned, [folder], preset, **selection)
         return load() if selection else remembered((f"{self.output}.{preset}", str(folder), self.trials), load)
 
+    def load_log(
+        self,
+        folders: Sequence[Path | str],
+        preset: str,
+        further_seeds: Sequence[int] = (),
+        *,
+        full: bool = False,
+        **selection: Any,
+    ) -> "pd.DataFrame":
+        """Return the log of the planned runs that some folders have. Runs of ``further_seeds`` count if they exist.
+
+        Runs from another folder than the first are marked as borrowed.
+        """
+        from experiments.study.log import keys_apart, planned_log  # training needs no pandas
+
+        has_all_seeds = not selection.get("seeds")
+        seeds = [*(self.extra_seeds(folders[0], preset) if has_all_seeds else ()), *further_seeds]
+        apart = keys_apart(folders) if has_all_seeds and preset == "paper" else ()
+        plan = self.plan(preset, **selection)
+        return planned_log(plan, folders, seeds, full=full, apart=apart, study=self.name, preset=preset)
+
     def load_planned(
         self, folders: Sequence[Path | str], preset: str, further_seeds: Sequence[int] = (), **selection: Any
     ) -> Results:
@@ -215,8 +239,17 @@ class Study:
 
     def make_table(self, results: Results) -> Any:
         """Return ``table`` with a caption that counts the missing runs, whose rows and columns it may leave out."""
+        if takes_log(self.table):
+            if not results.has_runs:
+                command = call_for_list(self.output, results.preset, results=results.folder)
+                raise MissingRuns(f"no run of {self.name} is recorded in {results.folder}: train them with {command}")
+            return self.table(results.log)
         table, missing = self.table(results), describe_missing(results.rows)
         return table._replace(caption=f"{table.caption} {missing}") if missing else table
+
+
+def takes_log(function: Callable[..., Any]) -> bool:
+    return next(iter(signature(function).parameters)) == "log"
 
 
 def first_with_enough_runs(candidates: Iterable[Results]) -> Results:

@@ -41,7 +41,9 @@ def forget() -> None:
     (_REMEMBERED.get() or {}).clear()
 
 
-def _keys_of(config: RunConfig) -> list[str]:
+def keys_of(config: RunConfig) -> list[str]:
+    """Return the key of a run, followed by those under which earlier versions stored the same training."""
+
     def compute() -> list[str]:
         return [equivalent.key for equivalent in equivalent_configs(config)]
 
@@ -51,7 +53,7 @@ def _keys_of(config: RunConfig) -> list[str]:
 
 def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
     """Return the recorded run of each configuration from the first folder that has it, or None."""
-    keys = [_keys_of(config) for config in configs]
+    keys = [keys_of(config) for config in configs]
     recorded: dict[str, Run] = {}
     for folder in reversed(folders):
         recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
@@ -63,7 +65,7 @@ def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
     resolved = []
     for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
         if run is not None:
-            config = equivalent_configs(config)[_keys_of(config).index(run.key)]
+            config = equivalent_configs(config)[keys_of(config).index(run.key)]
         resolved.append((label, seed, config))
     return resolved
 

@@ -171,6 +171,33 @@ class Results:
     def __getitem__(self, index: int) -> Entry:
         return list(self)[index]
 
+    @cached_property
+    def log(self) -> "pd.DataFrame":
+        return self._log(full=not all(isinstance(row.trial, Trial) for row in self.rows))
+
+    @cached_property
+    def full_log(self) -> "pd.DataFrame":
+        return self._log(full=True)
+
+    def _log(self, *, full: bool) -> "pd.DataFrame":
+        from aldsgd.tables.run_log import make_log
+        from experiments.study.catalogue import BUNDLED
+        from experiments.study.log import keys_apart, planned_log
+
+        name = self.name.partition(".")[0].removeprefix("paper_")
+        shared = {"study": name, "preset": self.preset, "changes": self.changes, "change_note": self.change_note}
+        folders = [self.folder, *[BUNDLED] * any(row.borrowed for row in self.rows)]
+        if all(isinstance(row.trial, Trial) for row in self.rows):
+            apart = keys_apart(folders) if self.preset == "paper" and not self.chosen_seeds else ()
+            plan, seeds = [(row.trial, row.seeds) for row in self.rows], {seed for _, seed, _ in self}
+            return planned_log(plan, folders, sorted(seeds), full=full, apart=apart, **shared)
+        entries = [
+            ({"method": row.label, "label": row.label, "comparison": row.comparison}, row.runs.get(seed))
+            for row in self.rows
+            for seed in row.seeds
+        ]
+        return make_log(entries, full=True, **shared)
+
     @property
     def frame(self) -> "pd.DataFrame":
         """A row per run: its label, seed, key, variant, family, recorded fields, ``VALUES`` and the ``run`` itself."""

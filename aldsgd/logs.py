@@ -1,0 +1,205 @@
+"""Read the log of an experiment, and compute what its table and its figure show.
+
+A log is a DataFrame with a row for each run, epoch and worker; ``results/FORMAT.md`` describes its columns. The unit of
+observation is a run, because its workers exchange models. Methods are compared by runs that share a seed. Unlike in
+pandas and seaborn, a NaN is never skipped: a diverged run makes every mean that it belongs to NaN.
+"""
+
+import csv
+import math
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+from scipy.special import stdtrit
+
+import aldsgd
+
+#: Methods are compared within a block, and a run is one seed of a method.
+BLOCK = ["dataset", "model", "graph", "comparison"]
+METHOD = [*BLOCK, "method"]
+RUN = [*METHOD, "seed"]
+#: The columns of a log, with their types. A cell of a float or an "Int64" may be blank.
+COLUMNS = {
+    **dict.fromkeys(("study", "preset", *METHOD, "baseline"), "str"),
+    **{"seed": "int64", "key": "str", "epoch": "int64", "worker": "int64"},
+    **dict.fromkeys(("train_loss", "test_accuracy", "averaged_accuracy", "retrained_accuracy"), "float64"),
+    **dict.fromkeys(("logical_bytes", "test_images", "edges", "train_images"), "Int64"),
+    **dict.fromkeys(("on_curve", "diverged", "borrowed", "apart"), "bool"),
+    **dict.fromkeys(("graphs", "workers", "epochs", "batch"), "int64"),
+    **dict.fromkeys(("lr", "momentum", "weight_decay", "c1", "c2", "p1", "p2"), "float64"),
+    **dict.fromkeys(("lr_drops", "precision", "split", "algorithm", "core", "label", "original"), "str"),
+    **dict.fromkeys(("device", "engine", "look", "used_edges", "unused_edges", "changes", "change_note"), "str"),
+    **dict.fromkeys(("position", "evaluations", "runs", "planned_runs", "missing_runs"), "int64"),
+}
+#: The columns whose values differ between the workers of a run.
+_OF_WORKER = r"train_loss$|worker$|retrained_|(own_|fresh_)?test_(?!images)|state_|\w+_leader_weight$"
+_MEASURED = r"(mean_)?train_loss$|(own_|fresh_)?(test_(?!images)|worst_|mean_|best_|averaged_)|consensus_distance$"
+
+
+def read_log(path: str | Path) -> pd.DataFrame:
+    """Read a log. Raises ConfigError, which names the cause, if it has lost a column, some rows or its numbers."""
+    try:
+        cells = pd.read_csv(path, dtype=str, keep_default_na=False, encoding="utf-8-sig")
+        return _complete_runs(_parse(cells), path)
+    except OSError as error:
+        raise aldsgd.ConfigError(f"{path} cannot be read ({error.strerror})") from None
+    except (ValueError, csv.Error) as error:
+        cause = "it is not saved as CSV in UTF-8" if isinstance(error, UnicodeError) else " ".join(str(error).split())
+        advice = "restore the original, or let the experiment's script write it again"
+        raise aldsgd.ConfigError(f"{path} is not a complete log: {cause}; {advice}") from None
+
+
+def _parse(cells: pd.DataFrame) -> pd.DataFrame:
+    if missing := [name for name in COLUMNS if name not in cells]:
+        is_unsplit = len(missing) == len(COLUMNS)
+        names = ", ".join(missing[:4]) + " and others" * (len(missing) > 4)
+        raise ValueError("its first line is not the columns, with commas" if is_unsplit else f"it lacks {names}")
+    log = cells.loc[cells[[*RUN, "epoch"]].ne("").any(axis=1), list(COLUMNS)]
+    for name, kind in COLUMNS.items():
+        codes, texts = pd.factorize(log[name])
+        try:
+            log[name] = pd.array([_parse_cell(text, kind) for text in texts], dtype=kind).take(codes)
+        except ValueError as error:
+            raise ValueError(f"its column {name} has {error}, perhaps from a spreadsheet") from None
+    if log.test_accuracy.max() > 1 or log.averaged_accuracy.max() > 1:
+        raise ValueError("it has an accuracy above 1")
+    if not log.lr_drops.drop_duplicates().str.fullmatch(r"(\d+x[\d.e+-]+ ?)*").all():
+        raise ValueError("its column lr_drops was reformatted, perhaps by a spreadsheet")
+    return log.sort_values(["position", "epoch", "worker"], ignore_index=True)
+
+
+def _parse_cell(text: str, kind: str) -> object:
+    if kind == "str":
+        return text.removeprefix("'")  # which keeps a spreadsheet from taking the text for a formula
+    if not text and kind in ("float64", "Int64"):
+        return None
+    try:
+        return float(text) if kind == "float64" else int(text)
+    except ValueError:
+        raise ValueError(f"{text[:30]!r} in place of a number") from None
+
+
+def _complete_runs(log: pd.DataFrame, path: str | Path) -> pd.DataFrame:
+    """Check the rows against the counts that were written with them."""
+    if log.empty:
+        raise ValueError("it has no rows")
+    if log.duplicated([*RUN, "epoch", "worker"]).any():
+        raise ValueError("it has a row twice")
+    counts = log.groupby(RUN, sort=False).epoch.transform("size")
+    lacks_values = log[["test_accuracy", "averaged_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
+    for row in log[(counts != log.evaluations * log.workers) | lacks_values].head(1).itertuples():
+        raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted")
+    if deleted := max(0, log.runs.max() - log.key.nunique()):
+        warnings.warn(f"{deleted} of the {log.runs.max()} runs were deleted from {path}", stacklevel=3)
+    return log.assign(missing_runs=log.missing_runs + deleted)
+
+
+def pooled(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the runs that may be averaged. A pre-registered rule sets apart GPU runs that differ from the CPU's."""
+    return log[~log.apart]
+
+
+def mark_borrowed(log: pd.DataFrame) -> pd.DataFrame:
+    """Add "(project's runs)" to the names of the methods whose runs are not the user's own."""
+    log = log.copy()
+    for *block, method in log.loc[log.borrowed, METHOD].drop_duplicates().itertuples(index=False):
+        in_block = log[BLOCK].eq(block).all(axis=1)
+        for column in ("method", "baseline", "original"):
+            log.loc[in_block & (log[column] == method), column] = f"{method} (project's runs)"
+    return log
+
+
+def _without_diverged_values(log: pd.DataFrame) -> pd.DataFrame:
+    """An exploded model still has an accuracy, which is no result."""
+    measured = log.columns[log.columns.str.match(_MEASURED)]
+    return log.assign(**{name: log[name].mask(log.diverged) for name in measured}) if log.diverged.any() else log
+
+
+def last_epoch(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the rows of each run's last epoch."""
+    return _without_diverged_values(log[log.epoch == log.groupby("key").epoch.transform("max")])
+
+
+def curves(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the epochs that were evaluated on the same test images. The last one may have used more."""
+    return _without_diverged_values(log[log.on_curve])
+
+
+def over_workers(log: pd.DataFrame, metric: str = "accuracy", higher_is_better: bool = True) -> pd.DataFrame:
+    """Return a row for each run and epoch, with the ``worst``, ``mean`` and ``best`` worker.
+
+    ``averaged`` is the metric of the averaged model, and ``worst_loss`` the highest training loss of any worker.
+    """
+    log, evaluation = _without_diverged_values(log), [*RUN, "key", "epoch"]
+    workers = log.groupby(evaluation, sort=False, dropna=False)
+    values, first = workers[f"test_{metric}"], workers.head(1).reset_index(drop=True)
+    lowest, highest = values.min(skipna=False).to_numpy(), values.max(skipna=False).to_numpy()
+    return first.loc[:, ~first.columns.str.match(_OF_WORKER)].assign(
+        worst=lowest if higher_is_better else highest,
+        mean=values.mean(skipna=False).to_numpy(),
+        best=highest if higher_is_better else lowest,
+        averaged=first[f"averaged_{metric}"],
+        worst_loss=workers.train_loss.max(skipna=False).to_numpy(),
+    )
+
+
+def final_values(log: pd.DataFrame) -> pd.DataFrame:
+    """Return a row for each run, with the accuracies of ``over_workers`` after the last epoch."""
+    return over_workers(last_epoch(log))
+
+
+def paired_gains(
+    runs: pd.DataFrame, columns: Sequence[str], over: str = "baseline", by: Sequence[str] = ()
+) -> pd.DataFrame:
+    """Return the runs that have a partner, with their own value minus the partner's in ``columns``.
+
+    A partner is the run of the method that the column ``over`` names, with the same block, seed and ``by``.
+    """
+    place = [*BLOCK, "seed", *by]
+    partners = runs[[*place, "method", "diverged", *columns]].rename(columns={"method": over})
+    pairs = runs.merge(partners, on=[*place, over], suffixes=("", " of partner"))
+    gains = pairs[runs.columns].assign(diverged=pairs.diverged | pairs["diverged of partner"])
+    for name in columns:
+        own, other = pairs[name].astype(float), pairs[f"{name} of partner"].astype(float)
+        # Equal accuracies that were averaged in another order differ by rounding, which t would call significant.
+        gains[name] = (own - other).mask(np.isclose(own, other, rtol=8 * np.finfo(float).eps, atol=0), 0.0)
+    return gains
+
+
+def t_interval(values: Sequence[float] | pd.Series | np.ndarray) -> tuple[float, float]:
+    """Return the mean of n values, and the half-width t(0.975, n - 1) s / sqrt(n) of its 95 % Student-t interval."""
+    sample = np.asarray(values, dtype=float)
+    n = len(sample)
+    if n < 2 or not np.isfinite(sample).all():
+        return float(sample.sum()) if n else math.nan, math.nan
+    return float(sample.mean()), float(stdtrit(n - 1, 0.975) * sample.std(ddof=1) / math.sqrt(n))
+
+
+def over_seeds(runs: pd.DataFrame, column: str, by: Sequence[str] = METHOD) -> pd.DataFrame:
+    """Return a row for each group: the ``mean`` of a column, its ``half_width``, and the ``seeds`` and ``diverged``."""
+    groups, values = runs.groupby(list(by), sort=False, dropna=False), runs[column].astype(float).to_numpy()
+    intervals = [t_interval(seeds) for _, seeds in pd.Series(values).groupby(groups.ngroup().to_numpy())]
+    summary = groups.diverged.agg(seeds="size", diverged="sum").reset_index()
+    return summary.join(pd.DataFrame(intervals, columns=["mean", "half_width"], dtype=float))
+
+
+def drop_epochs(log: pd.DataFrame) -> list[int]:
+    """Return the epochs after which a learning rate drops."""
+    return sorted({int(drop.partition("x")[0]) for drops in log.lr_drops.unique() for drop in drops.split()})
+
+
+def describe_missing(log: pd.DataFrame) -> str:
+    """Return the sentence that counts the planned runs that are missing, or "" if there are none."""
+    missing, planned = log.missing_runs.max(), log.planned_runs.max()
+    sentence = f"Incomplete: {missing} of {planned} planned run{'s' * int(planned != 1)}"
+    return f"{sentence} {'is' if missing == 1 else 'are'} missing." if missing > 0 else ""
+
+
+def describe_diverged(log: pd.DataFrame) -> str:
+    """Return the sentence that names the methods with diverged runs, or "" if there are none."""
+    methods = log.groupby(["method", "key"], sort=False).diverged.any().groupby("method", sort=False)
+    counts = [f"{name} ({runs.sum()} of {len(runs)})" for name, runs in methods if runs.any()]
+    return f"Runs that diverged have no result, nor has a mean with one: {', '.join(counts)}." if counts else ""
