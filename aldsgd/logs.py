@@ -25,11 +25,11 @@ RUN = [*METHOD, "seed"]
 COLUMNS = {
     **dict.fromkeys(("study", "preset", *METHOD, "baseline"), "str"),
     **{"seed": "int64", "key": "str", "epoch": "int64", "worker": "int64"},
-    **dict.fromkeys(("train_loss", "test_accuracy", "averaged_accuracy", "retrained_accuracy"), "float64"),
+    **dict.fromkeys(("train_loss", "test_accuracy", "mean_accuracy", "averaged_accuracy"), "float64"),
     **dict.fromkeys(("logical_bytes", "test_images", "edges", "train_images"), "Int64"),
     **dict.fromkeys(("on_curve", "diverged", "borrowed", "apart"), "bool"),
     **dict.fromkeys(("graphs", "workers", "epochs", "batch"), "int64"),
-    **dict.fromkeys(("lr", "momentum", "weight_decay", "c1", "c2", "p1", "p2"), "float64"),
+    **dict.fromkeys(("lr", "momentum", "weight_decay", "c1", "c2", "p1", "p2", "retrained_accuracy"), "float64"),
     **dict.fromkeys(("lr_drops", "precision", "split", "algorithm", "core", "label", "original"), "str"),
     **dict.fromkeys(("device", "engine", "look", "used_edges", "unused_edges", "changes", "change_note"), "str"),
     **dict.fromkeys(("position", "evaluations", "runs", "planned_runs", "missing_runs"), "int64"),
@@ -64,7 +64,7 @@ def _parse(cells: pd.DataFrame) -> pd.DataFrame:
             log[name] = pd.array([_parse_cell(text, kind) for text in texts], dtype=kind).take(codes)
         except ValueError as error:
             raise ValueError(f"its column {name} has {error}, perhaps from a spreadsheet") from None
-    if log.test_accuracy.max() > 1 or log.averaged_accuracy.max() > 1:
+    if log.filter(like="_accuracy").max(axis=None) > 1:
         raise ValueError("it has an accuracy above 1")
     if not log.lr_drops.drop_duplicates().str.fullmatch(r"(\d+x[\d.e+-]+ ?)*").all():
         raise ValueError("its column lr_drops was reformatted, perhaps by a spreadsheet")
@@ -89,7 +89,7 @@ def _complete_runs(log: pd.DataFrame, path: str | Path) -> pd.DataFrame:
     if log.duplicated([*RUN, "epoch", "worker"]).any():
         raise ValueError("it has a row twice")
     counts = log.groupby(RUN, sort=False).epoch.transform("size")
-    lacks_values = log[["test_accuracy", "averaged_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
+    lacks_values = log[["test_accuracy", "mean_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
     for row in log[(counts != log.evaluations * log.workers) | lacks_values].head(1).itertuples():
         raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted")
     if deleted := max(0, log.runs.max() - log.key.nunique()):
@@ -139,7 +139,7 @@ def over_workers(log: pd.DataFrame, metric: str = "accuracy", higher_is_better: 
     lowest, highest = values.min(skipna=False).to_numpy(), values.max(skipna=False).to_numpy()
     return first.loc[:, ~first.columns.str.match(_OF_WORKER)].assign(
         worst=lowest if higher_is_better else highest,
-        mean=values.mean(skipna=False).to_numpy(),
+        mean=first[f"mean_{metric}"],
         best=highest if higher_is_better else lowest,
         averaged=first[f"averaged_{metric}"],
         worst_loss=workers.train_loss.max(skipna=False).to_numpy(),

@@ -20,7 +20,7 @@ from baselines.discovery import METHODS, VARIANTS, label_of
 #: The value of a column is one for the whole run, or an array with one for each row.
 Entry = tuple[Mapping[str, Any], Run | None]
 _BLANKS = {"str": "", "bool": False, "int64": 0, "Int64": math.nan, "float64": math.nan}
-_STORED = ("epoch", "worker", "train_loss", "test_accuracy", "averaged_accuracy", "logical_bytes")
+_STORED = ("epoch", "worker", "train_loss", "test_accuracy", "mean_accuracy", "averaged_accuracy", "logical_bytes")
 #: The fields of a record whose names a log uses for something else -> their columns.
 _RENAMED = {"dataset": "dataset_id", "model": "model_id", "method": "algorithm", "test_images": "final_test_images"}
 
@@ -135,6 +135,6 @@ def to_csv(log: pd.DataFrame) -> str:
 
 def _cell(value: Any, kind: str) -> str:
     if kind != "str":
-        return repr(float(value)) if kind == "float64" else str(int(value))
+        return repr(float(value)).removesuffix(".0") if kind == "float64" else str(int(value))
     # A spreadsheet would take such a text for a formula.
     return cell(f"'{value}" if value.startswith(("=", "+", "-", "@", "'")) else value)
