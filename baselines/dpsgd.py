@@ -12,17 +12,16 @@ from typing import Annotated, Any
 
 from aldsgd.graphs import Rotation, Topology, as_graphs
 from aldsgd.graphs.links import Pairs
-from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, rho
+from aldsgd.graphs.weights import equal_weight_alpha
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option, Options, Setting, Variant, option
 from aldsgd.method.cautions import warn_of_negative
 from aldsgd.method.defaults import keep_seed, note_argument
+from aldsgd.method.gossip_arguments import WEIGHTS, check_gossip_arguments, mixing_matrix
 from aldsgd.method.schedule import Schedule
 from aldsgd.method.step import Exchange, Given, Gossip, Metropolis, Step
-from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.errors import ConfigError
 
-FORMS = ("adapt_then_combine", "combine_while_adapt")
-WEIGHTS = ("equal", "metropolis")
 First = Annotated[int, Option("the matching that is used first on a single graph; the authors' code uses 1")]
 
 
@@ -40,8 +39,9 @@ class DPSGD(Algorithm):
             "combine_while_adapt", and inside methods such as ``GradientTracking`` and ``CHOCO``.
         alpha_rule: How alpha is chosen on a disconnected graph: "nonzero" or "released" (``aldsgd.graphs.weights``).
         allow_disconnected: Accept graphs, or a matrix, on which the workers cannot reach consensus.
-        matrix: A custom mixing matrix (n, n) for one graph, instead of ``weights``. It must be symmetric, have rows
-            that sum to one, and be zero between workers without an edge.
+        matrix: A custom mixing matrix (n, n) for one graph, instead of ``weights``. Its rows and columns must sum
+            to one, and it must be zero between workers without an edge. Rounding errors and a solver's near-zeros are
+            corrected, as in ``experiments.check_assumptions``.
 
     Raises:
         ConfigError: An option is unknown, the graphs do not fit together or are disconnected, or the matrix is invalid
@@ -63,19 +63,10 @@ class DPSGD(Algorithm):
         allow_disconnected=False,
         matrix=None,
     ):
-        checked_choice("form", form, FORMS)
-        if weights is not None:
-            checked_choice("weights", weights, WEIGHTS)
-        self.first, self.alphas, self.schedule = form == "combine_while_adapt", (), None
-        self.alpha_rule, is_schedule = alpha_rule, isinstance(graphs, Schedule)
-        if is_schedule and (weights == "metropolis" or matrix is not None or rotation is not None):
-            raise ConfigError(f"{graphs.name} has its own weights and order; leave these arguments out")
-        if matrix is not None and weights == "metropolis":
-            raise ConfigError("a matrix has its own weights; leave out weights='metropolis'")
-        if alpha_rule != "nonzero" and (is_schedule or matrix is not None or weights == "metropolis"):
-            raise ConfigError("alpha_rule applies only to equal weights on a graph; leave it out")
+        check_gossip_arguments(graphs, rotation, form, weights, alpha_rule, matrix)
         note_argument(self, "weights", weights or "equal")
-        if is_schedule:
+        self.first, self.alphas, self.schedule, self.alpha_rule = form == "combine_while_adapt", (), None, alpha_rule
+        if isinstance(graphs, Schedule):
             self.graphs, self.n, self.schedule = (), graphs.n, graphs
             if graphs.drawn is not None:
                 keep_seed(self, None)
@@ -83,14 +74,27 @@ class DPSGD(Algorithm):
         self.graphs = as_graphs(graphs, allow_disconnected)
         self.n, self.rotation = self.graphs[0].n, Rotation.over(self.graphs, rotation)
         if matrix is not None:
-            self._set_matrix(matrix, allow_disconnected)
-        elif weights is None and alpha_rule == "nonzero":
-            self.default_weights = "metropolis" if self.first else "equal"
-            self.set_weights(self.default_weights)
-        else:
-            self.set_weights(weights or "equal")
+            W = mixing_matrix(matrix, self.graphs, allow_disconnected=allow_disconnected)
+            self.steps = [self.around(Exchange(Pairs(self.graphs[0].matchings), Given(W)))]
+            return
+        if weights is None and alpha_rule == "nonzero":
+            weights = self.default_weights = "metropolis" if self.first else "equal"
+        self.set_weights(weights or "equal")
         for step in self.steps if self.first else ():
             warn_of_negative("D-PSGD that combines while adapting", step.exchanges[0])
+
+    def step(self, t):
+        if self.schedule:
+            return self.around(self.schedule.at(t) if self.run_seed is None else self.schedule.drawn(self.seed, t))
+        k = self.rotation.at(t)
+        exchange = self.steps[k].exchanges[0]
+        if self.alphas and self.alphas[k] != exchange.rule.weight:  # a program has assigned new alphas
+            self.steps[k] = self.around(replace(exchange, rule=Gossip(self.alphas[k])))
+        return self.steps[k]
+
+    def around(self, exchange: Exchange) -> Step:
+        """Return the step X <- W X - eta G if the workers mix first, and otherwise X <- W (X - eta G)."""
+        return Step(before=exchange) if self.first else Step(after=exchange)
 
     def set_weights(self, weights: str) -> None:
         """Mix with "equal" or "metropolis" weights on every graph."""
@@ -102,34 +106,6 @@ class DPSGD(Algorithm):
             rules = [Gossip(alpha) for alpha in self.alphas]
         exchanges = [Exchange(Pairs(g.matchings), rule) for g, rule in zip(self.graphs, rules, strict=True)]
         self.steps = [self.around(exchange) for exchange in exchanges]
-
-    def _set_matrix(self, matrix: Any, allow_disconnected: bool) -> None:
-        check_gossip_matrix(matrix)
-        if len(self.graphs) > 1:
-            raise ConfigError(f"one matrix for {len(self.graphs)} graphs; give a single graph")
-        if len(matrix) != self.n:
-            raise ConfigError(f"the matrix must have the shape ({self.n}, {self.n}), one row for each worker")
-        if not allow_disconnected and (kept := rho(matrix)) > 1 - 1e-9:
-            raise ConfigError(
-                f"with this matrix the workers never reach consensus, since its rho is {kept:.3g}, not below 1: the "
-                "weighted edges must connect all workers, and the diagonal may need more weight, as in (I + W) / 2; "
-                "allow_disconnected=True accepts it"
-            )
-        rule = Given(tuple(tuple(map(float, row)) for row in matrix))
-        self.steps = [self.around(Exchange(Pairs(self.graphs[0].matchings), rule))]
-
-    def around(self, exchange: Exchange) -> Step:
-        """The step with this exchange."""
-        return Step(before=exchange) if self.first else Step(after=exchange)
-
-    def step(self, t):
-        if self.schedule:
-            return self.around(self.schedule.at(t) if self.run_seed is None else self.schedule.drawn(self.seed, t))
-        k = self.rotation.at(t)
-        exchange = self.steps[k].exchanges[0]
-        if self.alphas and self.alphas[k] != exchange.rule.weight:  # which was changed as a run goes on
-            self.steps[k] = self.around(replace(exchange, rule=Gossip(self.alphas[k])))
-        return self.steps[k]
 
     def description(self):
         return {"alpha": [*self.alphas]} if self.alphas else {}

@@ -1,6 +1,5 @@
 """Find and name the groups of workers that a set of directed edges connects."""
 
-from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -40,31 +39,11 @@ class Groups(NamedTuple):
         )
 
 
-def _reachable(start: int, neighbours: defaultdict[int, set[int]]) -> set[int]:
-    reached, waiting = {start}, [start]
-    while waiting:
-        new = neighbours[waiting.pop()] - reached
-        reached |= new
-        waiting += new
-    return reached
-
-
 def find_groups(n: int, arcs: Iterable[Arc]) -> Groups:
-    """Group the workers 0..n-1 by the arcs (sender, receiver). Other nodes, such as a server, may relay.
+    """Group the workers 0..n-1 by the arcs (sender, receiver). Other nodes, such as a server, may relay."""
+    import networkx as nx  # here, so that commands start without it
 
-    This does not use networkx or SciPy, because training must run with torch and NumPy alone.
-    """
-    receivers, senders = defaultdict(set), defaultdict(set)
-    for sender, receiver in arcs:
-        receivers[sender].add(receiver)
-        senders[receiver].add(sender)
-    groups, workers, unassigned = Groups([], []), set(range(n)), set(range(n))
-    for worker in range(n):
-        if worker in unassigned:
-            upstream = _reachable(worker, senders) & workers
-            group = _reachable(worker, receivers) & upstream
-            unassigned -= group
-            groups.members.append(sorted(group))
-            if group == upstream:
-                groups.sources.append(sorted(group))
-    return groups
+    graph, workers = nx.from_edgelist(arcs, nx.DiGraph), set(range(n))
+    graph.add_nodes_from(workers)
+    members = sorted(sorted(nodes & workers) for nodes in nx.strongly_connected_components(graph) if nodes & workers)
+    return Groups(members, [group for group in members if nx.ancestors(graph, group[0]) & workers <= set(group)])

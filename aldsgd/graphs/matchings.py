@@ -19,8 +19,10 @@ def matchings_of(n: int, edges: Iterable[Edge]) -> tuple[Matching, ...]:
     edge is enough and saves a colour (Koenig). Deterministic: edges are taken in sorted order. Raises
     ConfigError for edges that do not make a simple graph on workers 0..n-1.
     """
+    import networkx as nx  # here, so that commands start without it
+
     edges = sorted(checked_edges(worker_count(n), edges))
-    bipartite = components(n, edges)[1]
+    bipartite = nx.is_bipartite(nx.from_edgelist(edges))
     palette = max(Counter(itertools.chain.from_iterable(edges)).values(), default=0) + 1
     mate: list[dict[int, int]] = [{} for _ in range(n)]  # mate[v][colour]: the neighbour of v over that colour
     # The colours that are free at each worker, as a bit mask: a fan then finds its next edge without a search.
@@ -49,27 +51,6 @@ def matchings_of(n: int, edges: Iterable[Edge]) -> tuple[Matching, ...]:
             if i < j:
                 groups[colour].append((i, j))
     return tuple(tuple(sorted(group)) for group in groups if group)
-
-
-def components(n: int, edges: Iterable[Edge]) -> tuple[list[list[int]], bool]:
-    """(connected components, each sorted, in the order of their smallest worker; whether the graph is bipartite)."""
-    neighbours: list[list[int]] = [[] for _ in range(n)]
-    for i, j in edges:
-        neighbours[i].append(j)
-        neighbours[j].append(i)
-    side: dict[int, int] = {}
-    found, bipartite = [], True
-    for first in range(n):
-        if first not in side:
-            side[first], members = 0, [first]
-            for i in members:  # which grow on the way
-                for j in neighbours[i]:
-                    if j not in side:
-                        side[j] = 1 - side[i]
-                        members.append(j)
-                    bipartite &= side[i] != side[j]
-            found.append(sorted(members))
-    return found, bipartite
 
 
 def _lowest_bit(mask: int) -> int:

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.graphs.matchings import Edge, Matching, checked_edges, components, listed, matchings_of
-from aldsgd.support.errors import ConfigError, brief, package, plain, whole
+from aldsgd.graphs.matchings import Edge, Matching, checked_edges, listed, matchings_of
+from aldsgd.support.errors import ConfigError, brief, plain, whole
 from aldsgd.support.graph_limits import edge_count, worker_count
 
 if TYPE_CHECKING:
@@ -84,7 +84,9 @@ class Topology:
 
         Numbered nodes become workers in ascending order, and other nodes in the order of ``g.nodes``.
         """
-        if not isinstance(g, package("networkx", "Topology.from_networkx").Graph):
+        import networkx as nx
+
+        if not isinstance(g, nx.Graph):
             raise ConfigError(f"{brief(g)} is not a networkx graph: give one, or use Topology.from_edges(n, edges)")
         if g.is_directed() or g.is_multigraph():
             raise ConfigError("the networkx graph is directed or has parallel edges: use networkx.Graph(g)")
@@ -183,7 +185,9 @@ class Topology:
         return _frozen(laplacian)
 
     def to_networkx(self) -> "nx.Graph":
-        g = package("networkx", "Topology.to_networkx").Graph(self.edges)
+        import networkx as nx
+
+        g = nx.from_edgelist(self.edges)
         g.add_nodes_from(range(self.n))
         for worker, called in enumerate(self.workers):
             g.nodes[worker]["name"] = called  # by which `from_networkx` finds it again
@@ -191,7 +195,9 @@ class Topology:
 
     def components(self) -> list[list[int]]:
         """Connected components, each sorted, in the order of their smallest worker."""
-        return components(self.n, self.edges)[0]
+        import networkx as nx  # here, so that commands start without it
+
+        return sorted(map(sorted, nx.connected_components(self.to_networkx())))
 
     @property
     def is_connected(self) -> bool:

@@ -55,25 +55,6 @@ def metropolis_matrix(topology: Topology) -> np.ndarray:
     return w + np.diag(1 - w.sum(axis=1))
 
 
-def check_gossip_matrix(w: np.ndarray) -> None:
-    """Raise ConfigError, naming the row, unless W is square, real, finite, symmetric and each row sums to one.
-
-    Columns then sum to one too, so that mixing keeps the mean of the workers. Negative entries are allowed.
-    """
-    if hasattr(w, "columns"):  # whose names may stand in another order than the workers
-        raise ConfigError("a gossip matrix must be a plain array: give frame.to_numpy(), in the order of the workers")
-    w = square(w, "a gossip matrix")
-    checks = (
-        (~np.isfinite(w), "holds a number that is not finite"),
-        (~np.isclose(w, w.T, rtol=0, atol=1e-8), "is not symmetric: give both directions of a link one weight"),
-        (abs(w.sum(axis=1, keepdims=True) - 1) > 1e-8, "does not sum to one: put the rest on its diagonal"),
-    )
-    for wrong, what in checks:
-        rows = np.flatnonzero(wrong.any(axis=1))
-        if len(rows):
-            raise ConfigError(f"row {rows[0]} of the gossip matrix {what}")
-
-
 def rho(w: np.ndarray) -> float:
     """||W^T W - J||_2 of a fixed (n, n) gossip matrix, J = 11^T/n; below 1 means that repeated mixing averages.
 

@@ -7,7 +7,7 @@ from traceback import walk_stack
 from typing import Any
 
 from aldsgd.method.construction import check_options
-from aldsgd.method.overrides import builtin_base, names_read_by
+from aldsgd.method.overrides import builtin_base, names_read_by, names_read_once_by
 from aldsgd.support.as_python import digest, plain
 from aldsgd.support.errors import ConfigError
 
@@ -41,7 +41,7 @@ def note_assignment(method: Any, name: str, value: Any) -> None:
     of_base = getattr(method, "base_arguments", {})
     is_only_users = old is ... or name in getattr(method, "own_arguments", {}).keys() - of_base.keys()
     is_read = hasattr(builtin_base(kind), name) or name in names_read_by(kind) or not is_only_users
-    if name in method.fixed_arguments or not is_read:
+    if name in method.fixed_arguments or not is_read or name in names_read_once_by(kind).difference(of_base):
         raise ConfigError(f"setting {name} would not take effect on a finished {kind.__name__}; build a new one")
     check_options(signature(builtin_base(kind)).parameters.values(), {name: value})
     made_with, parameters = vars(method).get("made_with", {}), signature(kind).parameters.values()

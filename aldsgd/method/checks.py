@@ -2,8 +2,6 @@
 
 from fractions import Fraction
 from inspect import signature
-from types import FunctionType
-from typing import Any
 
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm, Averaged, check_names, nested
@@ -17,19 +15,6 @@ SHAPES = ("row", "number", "tensors")
 GIVEN = ("x", "sizes", "shapes", "losses", *DRAWS)
 #: A counter that ends a warm-up shows its effect only after many calls.
 _MANY_CALLS = 1000
-#: Functions that a method could override before version 0.9, and how many arguments each took besides ``self``.
-UNCALLED_HOOKS = {
-    "observe": 2,
-    "move": 4,
-    "before_sending": 4,
-    "settle": 3,
-    "matchings": 1,
-    "needs_loss": 1,
-    "before": 3,
-    "after": 2,
-    "gossip_rows": 2,
-    "leaders": 1,
-}
 
 
 def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
@@ -44,7 +29,6 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
             f"{type(algorithm).__name__} is not a method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
         )
     check_names(algorithm)
-    check_hooks(algorithm)
     n = scalar(getattr(algorithm, "n", None))
     if isinstance(n, int) and type(algorithm.n) is not type(n):
         algorithm.n = n  # it was an integer of NumPy or torch
@@ -59,6 +43,7 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
                 f"a count, or a Fraction of a row, under a name other than {', '.join(GIVEN)}"
             )
     for method in nested(algorithm):
+        check_update(method)
         if not ours(type(method)):
             check_counters(method)
     check_step(algorithm, algorithm.step(0))
@@ -79,39 +64,15 @@ def check_counters(method: Algorithm) -> None:
     vars(method).update(counters)
 
 
-def check_hooks(algorithm: Algorithm) -> None:
-    """Raise ConfigError if a method has a hook that training never calls, since another method would be trained."""
-    for method in nested(algorithm):
-        name = type(method).__name__
-        if method.asynchronous:
-            continue
-        if not _accepts(method.update, 4):
-            raise ConfigError(f"{name}.update must take (step, state, gradients, local); rename it if it is a helper")
-        for hook, arguments in UNCALLED_HOOKS.items():
-            function = getattr(method, hook, None)
-            if _accepts(function, arguments) and not _is_helper(method, hook):
-                raise ConfigError(
-                    f"{name}.{hook} is never called; move its code into update(step, state, gradients, local) or "
-                    "step(t) (docs/custom_methods.md)"
-                )
-
-
-def _accepts(function: Any, arguments: int) -> bool:
-    """Return whether a function can be called with so many positional arguments."""
+def check_update(method: Algorithm) -> None:
+    """Raise ConfigError if a synchronous method has given the name ``update`` to a function with other arguments."""
     try:
-        signature(function).bind(*range(arguments))
-    except (TypeError, ValueError):
-        return False
-    return True
-
-
-def _is_helper(method: Algorithm, name: str) -> bool:
-    """Return whether a function is one of this package, or another function of the method refers to its name."""
-    if name not in vars(method) and ours(next(kind for kind in type(method).__mro__ if name in vars(kind))):
-        return True
-    bodies = (vars(kind).items() for kind in type(method).__mro__ if not ours(kind))
-    functions = (function for body in bodies for key, function in body if key not in UNCALLED_HOOKS)
-    return any(name in function.__code__.co_names for function in functions if isinstance(function, FunctionType))
+        if not method.asynchronous:
+            signature(method.update).bind(*range(4))
+    except TypeError:
+        raise ConfigError(
+            f"{type(method).__name__}.update must take (step, state, gradients, local); rename it if it is a helper"
+        ) from None
 
 
 def check_step(algorithm: Algorithm, step: Step) -> None:

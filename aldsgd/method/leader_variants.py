@@ -189,6 +189,12 @@ class Variants(Wrapper):
             return paper
         return Following(paper, **self.parts | {"shift": self.share_at(t) * self.parts["shift"]})
 
+    def update(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
+        for name in REPLIES:
+            if name in self.own and not any(exchange.replies for exchange in step.exchanges):
+                getattr(state, name).zero_()  # nobody leads in this step
+        yield from super().update(step, state, gradients, local)
+
     def remembering(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
         """Take a step, and update the running average of the losses or the gradient norm. Pickles hold this name."""
         n = len(gradients)

@@ -28,13 +28,14 @@ DIVERGING_LOSS = 100.0
 
 
 def takes_step(function: Callable[..., Any]) -> bool:
-    """Return whether a function has the parameter t."""
-    return _has_parameter_t(getattr(function, "__func__", function))
+    """Return whether a function has the parameter t after its first argument, which may have any name."""
+    is_bound = hasattr(function, "__func__")
+    return "t" in _parameter_names(getattr(function, "__func__", function))[1 + is_bound :]
 
 
 @lru_cache(maxsize=64)
-def _has_parameter_t(function: Callable[..., Any]) -> bool:
-    return "t" in signature(function).parameters
+def _parameter_names(function: Callable[..., Any]) -> tuple[str, ...]:
+    return tuple(signature(function).parameters)
 
 
 def _are_known_to_be_finite(losses: "Tensor") -> bool:

@@ -38,16 +38,44 @@ def _loaded_names(code: CodeType) -> Iterator[str]:
             yield constant
 
 
-@lru_cache(maxsize=64)
-def names_read_by(kind: type) -> frozenset[str]:
-    """Return the attributes, of any object, that the user's part of a class and its helper functions read."""
+def _users_code(kind: type) -> set[CodeType]:
+    """Return the code of the user's part of a class, and of its helper functions."""
     from aldsgd.tracking.used_variables import used_by
 
     members = (member for base in kind.__mro__ if not ours(base) for member in vars(base).values())
     functions = (unwrap(getattr(member, "fget", None) or member) for member in (*members, *used_by(kind).code))
-    return frozenset(
-        name for each in functions if isinstance(each, FunctionType) for name in _loaded_names(each.__code__)
-    )
+    return {each.__code__ for each in functions if isinstance(each, FunctionType)}
+
+
+@lru_cache(maxsize=64)
+def names_read_by(kind: type) -> frozenset[str]:
+    """Return the attributes, of any object, that the user's part of a class and its helper functions read."""
+    return frozenset(name for code in _users_code(kind) for name in _loaded_names(code))
+
+
+def _called_names(code: CodeType) -> set[str]:
+    """Return the methods and global functions that this code calls itself. The lowest bit marks such a load."""
+    loads = (step for step in dis.get_instructions(code) if step.opname in ("LOAD_ATTR", "LOAD_GLOBAL"))
+    return {step.argval for step in loads if (step.arg or 0) & 1}
+
+
+@lru_cache(maxsize=64)
+def names_read_once_by(kind: type) -> frozenset[str]:
+    """Return the attributes that only the user's constructors read, or the helpers that only they call."""
+    codes, base = _users_code(kind), builtin_base(kind)
+    building = {"__init__"}
+    while called := {name for code in codes if code.co_name in building for name in _called_names(code)} - building:
+        building |= called
+    later = {code for code in codes if code.co_name not in building or code.co_name in set(dir(base)) - {"__init__"}}
+    # A function that a constructor defines or hands on, such as a schedule, runs later too.
+    for code in codes - later:
+        later |= {each for each in code.co_consts if isinstance(each, CodeType) and each.co_name != "<genexpr>"}
+    while helpers := {code for code in codes - later if any(code.co_name in each.co_names for each in later)}:
+        later |= helpers
+    members = (unwrap(member) for each in base.__mro__ for member in vars(each).values())
+    of_base = {name for each in members if isinstance(each, FunctionType) for name in each.__code__.co_names}
+    read_later = {name for code in later for name in _loaded_names(code)}
+    return frozenset() if read_later & _BY_NAME else names_read_by(kind).difference(read_later, of_base, dir(base))
 
 
 def unread_coefficients(kind: type) -> list[str]:

@@ -23,7 +23,7 @@ LOSS_BYTES = 4
 #: Losses by which a step can judge without a state of its own: of the mini-batch, of a second one, of a small set that
 #: all workers share, or of what a worker hears on its own next mini-batch.
 DRAWS = ("batch", "second", "shared", "receiver")
-#: A variant that declares one of these numbers finds there the weight that each worker has last got from the others.
+#: A variant that declares one of these numbers finds there the weight that each worker got from the others in a step.
 REPLIES = ("as_loss_leader", "as_degree_leader")
 #: A forward pass as a share of a step's computation: the backward pass takes about as long as two of them.
 FORWARD = 1 / 3

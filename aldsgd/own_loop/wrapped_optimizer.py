@@ -13,6 +13,7 @@ from torch.nn.parallel import DistributedDataParallel
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.method.algorithm import Algorithm, Wrapper
 from aldsgd.method.checks import checked
+from aldsgd.method.leader_variants import Variants
 from aldsgd.method.step import Step
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.torch_optimizer import copies_of, rate_of
@@ -184,7 +185,8 @@ def pretended(optimizer: torch.optim.Optimizer) -> bool:
 def along_gradients(algorithm: Any) -> bool:
     """Whether workers move along their own gradients, so that the optimizer finds them in place."""
     update = getattr(algorithm.update, "__func__", None)
-    return along_gradients(algorithm.core) if update is Wrapper.update else update is Algorithm.update
+    is_of_core = update in (Wrapper.update, Variants.update)
+    return along_gradients(algorithm.core) if is_of_core else update is Algorithm.update
 
 
 def fitting(algorithm: Any) -> Algorithm:

@@ -9,8 +9,9 @@ from collections.abc import Callable, Sequence
 
 import numpy as np
 
+from aldsgd.graphs.written_weights import SUM_TOLERANCE
 from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
-from aldsgd.theory.verdicts import TOLERANCE, Result, format_number, undefined
+from aldsgd.theory.verdicts import Result, format_number, undefined
 
 RANGE_ROWS = ("alpha_range", "weight_range")
 LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", *RANGE_ROWS)
@@ -58,5 +59,5 @@ def round_bound(value: float, direction: Callable[[float], int]) -> str:
 def as_column_error(variances: Sequence[float], is_exact: bool) -> Result:
     error = math.sqrt(np.mean(variances))
     return Result(
-        f"RMS error {format_number(error)}", error <= TOLERANCE, error, None, "exact" if is_exact else "estimate"
+        f"RMS error {format_number(error)}", error <= SUM_TOLERANCE, error, None, "exact" if is_exact else "estimate"
     )

@@ -15,6 +15,7 @@ import numpy as np
 
 from aldsgd.baselines.dpsgd import DPSGD
 from aldsgd.graphs import Rotation, Topology, as_graphs
+from aldsgd.method.gossip_arguments import mixing_matrix
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.mixing import GossipStep, base_schedule, closed_neighbourhoods, selection
 from aldsgd.theory.spectra import disagreement_basis
@@ -37,9 +38,8 @@ def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | N
     if matrix is None:
         steps = list(map(GossipStep, method.graphs, method.alphas))
     else:
-        steps = [GossipStep(method.graphs[0], 1.0, matrix=np.array(matrix, dtype=float))]
-        if steps[0].gossip[~closed_neighbourhoods(method.graphs[0])].any():
-            raise ConfigError("the matrix has weight between workers that no edge joins: add the edge, or 0")
+        corrected = mixing_matrix(matrix, method.graphs, allow_disconnected=True)
+        steps = [GossipStep(method.graphs[0], 1.0, matrix=corrected)]
     return [steps[method.rotation.at(t)] for t in range(period or method.rotation.period)]
 
 

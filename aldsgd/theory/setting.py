@@ -15,6 +15,7 @@ from aldsgd.baselines.matcha import MATCHA
 from aldsgd.graphs import Topology
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.links import Pairs
+from aldsgd.graphs.written_weights import clean_weights
 from aldsgd.method.algorithm import Algorithm, names_of, nested
 from aldsgd.method.step import Exchange, Gossip
 from aldsgd.support.errors import ConfigError, plain
@@ -30,7 +31,6 @@ from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.sequence import as_phases, most_steps, order_by_name, without_warm_up
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.timeline import long_run, name_steps
-from aldsgd.theory.written_weights import clean_weights
 
 if TYPE_CHECKING:
     from aldsgd.theory.led_matrices import LedPhase

@@ -23,10 +23,7 @@ TOLERANCE = 1e-8
 
 
 def check_rows(matrix: np.ndarray) -> np.ndarray:
-    """The matrix as float64 (n, n). Raises ConfigError, naming the row, unless it is finite and rows sum to one.
-
-    The weaker half of what ``weights.check_gossip_matrix`` asks for: leaders' matrices are not symmetric.
-    """
+    """The matrix as float64 (n, n). Raises ConfigError, naming the row, unless it is finite and rows sum to one."""
     matrix = square(matrix, "a mixing matrix")
     if abs(matrix.sum(axis=0) - 1).max() <= TOLERANCE < abs(matrix.sum(axis=1) - 1).max():
         raise ConfigError(

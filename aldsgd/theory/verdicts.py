@@ -6,10 +6,9 @@ from typing import NamedTuple
 
 import numpy as np
 
+from aldsgd.graphs.written_weights import SUM_TOLERANCE
 from aldsgd.theory.contraction import BELOW_ONE
 
-#: Sums and mirrored entries may differ by this much, so that a W written with seven digits passes.
-TOLERANCE = 1e-6
 TOO_LARGE = "the sequence is too large for this check"
 TOO_FEW_STEPS = "too few steps were read"
 
@@ -78,5 +77,5 @@ def as_rate(low: float, high: float, method: str) -> Result:
 def largest_error(differences: Iterable[np.ndarray], *, is_sample: bool = False) -> Result:
     """Judge differences that should be zero. A sample can show that one is not, but not that all are."""
     error = max(float(np.abs(difference).max()) for difference in differences)
-    method = "estimate" if is_sample and error <= TOLERANCE else "exact"
-    return Result(f"largest error {format_number(error)}", error <= TOLERANCE, error, method=method)
+    method = "estimate" if is_sample and error <= SUM_TOLERANCE else "exact"
+    return Result(f"largest error {format_number(error)}", error <= SUM_TOLERANCE, error, method=method)

@@ -14,9 +14,10 @@ from typing import Annotated
 
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Method, Option
+from aldsgd.method.gossip_arguments import FORMS
 from aldsgd.method.step import Step
 
-from ..dpsgd import FORMS, PositiveWeights
+from ..dpsgd import PositiveWeights
 
 Form = Annotated[
     str,

@@ -16,7 +16,7 @@ Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabil
 import numpy as np
 
 from aldsgd.graphs import Topology, parse, parse_set
-from aldsgd.graphs.weights import check_gossip_matrix, matcha_weights
+from aldsgd.graphs.weights import matcha_weights
 from aldsgd.theory.leaders import dpsgd_schedule, matcha_schedule
 from aldsgd.theory.mixing import GossipStep, base_schedule
 from aldsgd.theory.spectra import effective_neighbours, groups_of_matrices, period_contraction, spectrum
@@ -50,8 +50,6 @@ def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order
     """One line for a periodic schedule with certain edges."""
     n = schedule[0].n
     matrices = [step.gossip for step in schedule]
-    for w in matrices:
-        check_gossip_matrix(w)
     found = period_contraction(matrices)
     static = len(schedule) == 1
     return {

@@ -1,18 +1,13 @@
 """Gossip matrices and MATCHA's weights against closed forms, sampling and a second optimiser; and refused input."""
 
 import numpy as np
-import pandas as pd
 import pytest
-import scipy.optimize
-import scipy.sparse
-import torch
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
 from aldsgd.graphs import Topology, complete, paper_graph, ring, star
 from aldsgd.graphs import weights as mixing
 from aldsgd.graphs.weights import (
-    check_gossip_matrix,
     equal_weight_alpha,
     gossip_matrix,
     matcha_weights,
@@ -33,7 +28,6 @@ def test_sums_and_symmetry(graph, alpha):
         assert np.array_equal(w, w.T)
         assert np.allclose(w.sum(axis=0), 1, rtol=0, atol=1e-12)
         assert np.allclose(w.sum(axis=1), 1, rtol=0, atol=1e-12)
-        check_gossip_matrix(w)
         for i in range(topology.n):
             for j in range(i):
                 assert (j, i) in topology.edges or w[i, j] == 0
@@ -126,35 +120,3 @@ def test_unknown_rule_is_refused():
     for call in (lambda: matcha_weights(ring(4), 0.5, "zero"), lambda: equal_weight_alpha(ring(4).laplacian, "zero")):
         with pytest.raises(ConfigError, match="unknown rule 'zero'.*nonzero or released"):
             call()
-
-
-@pytest.mark.parametrize(
-    "change, message",
-    [
-        (lambda w: w[:2], r"square, not of shape \(2, 4\)"),
-        (lambda w: w + np.diag([0, 0, 1e-3, 0]), "row 2 .* does not sum to one"),
-        (lambda w: w + 1e-3 * np.array([[0] * 4, [0, 1, 0, -1], [0] * 4, [0] * 4]), "row 1 .* is not symmetric"),
-        (lambda w: w + np.diag([0, 0, 0, np.inf]), "row 3 .* not finite"),
-        (lambda w: w + np.diag([0, np.nan, 0, 0]), "row 1 .* not finite"),
-        (lambda w: w + 0j, "must be a plain array of real numbers"),
-        (pd.DataFrame, "must be a plain array: give frame.to_numpy\\(\\), in the order of the workers"),
-        (lambda w: w.astype(str), "real numbers"),
-        (lambda w: w.astype(object), "real numbers"),
-        (lambda w: w.tolist()[:3] + [[1.0]], "real numbers, not"),
-        (lambda w: scipy.sparse.csr_array(w), "real numbers"),
-        (lambda w: torch.tensor(w, requires_grad=True), "real numbers"),
-        (lambda w: None, "real numbers, not None"),
-        (lambda w: w[:0, :0], r"square, not of shape \(0, 0\)"),
-        (lambda w: w[0], r"square, not of shape \(4,\)"),
-    ],
-)
-def test_bad_gossip_matrix_is_refused_by_row(change, message):
-    with pytest.raises(ConfigError, match=message):
-        check_gossip_matrix(change(metropolis_matrix(ring(4))))
-
-
-def test_negative_entries_are_allowed():
-    check_gossip_matrix(gossip_matrix(paper_graph(100), 0.2857))
-    check_gossip_matrix(metropolis_matrix(ring(4)).tolist())
-    check_gossip_matrix(np.eye(3, dtype=int))
-    check_gossip_matrix(torch.eye(3))

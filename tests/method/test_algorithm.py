@@ -303,7 +303,7 @@ def test_slips_of_the_library_are_one_sentence(make, message):
 def test_a_matrix_by_which_workers_never_agree_is_rejected(own, kept):
     """Halves on an even ring change sides for ever, no weights join nobody, and too large ones diverge."""
     W = own * np.eye(8) + (1 - own) / 2 * nx.to_numpy_array(nx.cycle_graph(8))
-    with pytest.raises(ConfigError, match=f"never reach consensus, since its rho is {kept},"):
+    with pytest.raises(ConfigError, match=f"never reach consensus, since its contraction rate is {kept},"):
         DPSGD(ring(8), matrix=W)
     with warnings.catch_warnings():
         warnings.simplefilter("error")

@@ -149,3 +149,35 @@ def test_an_assignment_without_effect_is_rejected(name, value):
     for each in (method, method.core):
         with pytest.raises(ConfigError, match=name):
             setattr(each, name, value)
+
+
+class Derived(ALDSGD):
+    """Its constructor turns three attributes into others, and hands on two functions that read theirs later."""
+
+    def __init__(self, core, temperature=0.5, width=2.0, pull=0.1, weight=0.2):
+        self.temperature, self.width, self.renamed, self.pull, self.weight = temperature, width, 3.0, pull, weight
+        self.scale = self.renamed / self.temperature * self.area()
+        super().__init__(core, p1=lambda t: self.pull, c1=self.weight_at)
+
+    def area(self):
+        return self.width**2
+
+    def weight_at(self, t):
+        return self.weight
+
+    def loss_leader(self, table):
+        return (-table.losses * self.scale).softmax(dim=1)
+
+
+@pytest.mark.parametrize("name", ["temperature", "width", "renamed"])
+def test_an_attribute_that_only_the_constructor_reads_cannot_be_assigned(name):
+    with pytest.raises(ConfigError, match=f"setting {name} would not take effect"):
+        setattr(Derived(DPSGD(ring(4))), name, 0.25)
+
+
+@pytest.mark.parametrize("name", ["scale", "pull", "weight"])
+def test_an_attribute_that_a_step_reads_can_be_assigned(name):
+    method = Derived(DPSGD(ring(4)))
+    before = behaviour(method)[1]
+    setattr(method, name, 0.25)
+    assert behaviour(method)[1] != before

@@ -7,8 +7,6 @@ from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, AdaptiveConsensus, Algorithm, ConfigError, Settings, Step, Trainer, load, train
 from aldsgd.graphs import ring
-from aldsgd.method.algorithm import Wrapper
-from aldsgd.method.checks import UNCALLED_HOOKS
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from aldsgd.workers.optimizer import LocalRule
 
@@ -23,31 +21,6 @@ def end(method, **more):
 
 def linear():
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
-
-
-@pytest.mark.parametrize("hook", UNCALLED_HOOKS)
-def test_a_hook_that_is_never_called_is_an_error_wherever_it_was_attached(hook):
-    derived = type("Mine", (DPSGD,), {hook: lambda *arguments: None})(ring(4))
-    with pytest.raises(ConfigError, match=f"setting {hook} would not take effect"):
-        setattr(DPSGD(ring(4)), hook, lambda *arguments: None)
-    for method in (derived, ALDSGD(derived)):
-        with pytest.raises(ConfigError, match=f"{hook} is never called.* update"):
-            end(method)
-
-
-def test_a_helper_may_have_the_name_of_such_a_hook():
-    class Halved(Wrapper):
-        def update(self, step, state, gradients, local):
-            self.move(step, state, gradients, local)
-            yield from step.after
-
-        def move(self, step, state, gradients, local):
-            local(gradients / 2)
-
-        def settle(self):
-            pass
-
-    assert end(Halved(GOSSIP)) != end(GOSSIP)
 
 
 def test_an_update_with_other_arguments_is_an_error():

@@ -287,3 +287,25 @@ def test_an_update_must_not_depend_on_which_rows_a_process_holds(change, message
 
     with pytest.raises(ConfigError, match=message) if message else nullcontext():
         check_rows_are_independent(Changing(DPSGD(GRAPH)))
+
+
+def test_the_table_of_a_leader_hook_may_be_named_t():
+    expected = matrix_of(with_leader(softmax))
+    assert np.array_equal(matrix_of(with_leader(lambda self, t: softmax(self, t))), expected)
+    assert np.array_equal(matrix_of(with_leader(staticmethod(lambda t: softmax(None, t)))), expected)
+
+
+@pytest.mark.parametrize("order", ["released", "printed"])
+def test_a_worker_gets_no_weight_as_a_leader_in_a_step_without_leaders(order):
+    class Summing(ALDSGD):
+        own = {"as_loss_leader": "number", "total": "number"}
+
+        def update(self, step, state, gradients, local):
+            yield from super().update(step, state, gradients, local)
+            state.total += state.as_loss_leader
+
+    data = load("digits").subset(256, 16)
+    result = train(Summing(DPSGD(ring(4)), period=4, order=order), "logistic", data, epochs=1, batch=8, lr=0.1)
+    rows = [row for row in result.rows if row["worker"] is not None]
+    logged = [row["loss_leader_weight"] for row in rows]
+    assert [row["state_total"] for row in rows] == logged and sum(logged) > 0

@@ -1,4 +1,7 @@
-"""Recover the intended mixing weights from rounded numbers and from a solver's output."""
+"""Recover the intended mixing weights from rounded numbers and from a solver's output.
+
+The checker judges a user's matrices after this correction, and ``DPSGD`` trains with them after it.
+"""
 
 import math
 from fractions import Fraction
@@ -10,7 +13,7 @@ from aldsgd.support.errors import amount
 #: Entries below this value may be a solver's zeros, if all other entries are larger by the factor ``GAP``.
 NEAR_ZERO, GAP = 1e-4, 100
 #: A sum may be off by the first value without a visible reason, and rounding never explains more than the second.
-SMALL_ERROR, LARGEST_ERROR = 1e-6, 0.05
+SUM_TOLERANCE, LARGEST_ERROR = 1e-6, 0.05
 EXACT = 1e-13
 FLOAT32_UNIT = 2.0**-22
 
@@ -21,7 +24,7 @@ def clean_weights(
     """Return the matrices (T, n, n) without near-zeros and rounding errors, and a sentence for each assumption.
 
     ``zero_below`` is the size below which an entry is not an edge. By default, it is chosen from the entries.
-    With ``exact``, nothing is chosen, and only sums that are within ``SMALL_ERROR`` of 1 are corrected. Otherwise the
+    With ``exact``, nothing is chosen, and only sums that are within ``SUM_TOLERANCE`` of 1 are corrected. Otherwise the
     last bit of a float32 could decide whether a contraction rate is below 1.
     """
     values, notes = np.unique(matrices[matrices != 0]), []
@@ -35,7 +38,7 @@ def clean_weights(
             f"{largest_noise:.1e}). --zero-below 0 keeps them."
         )
     restored, change, error = np.where(is_noise, 0.0, matrices), 0.0, 0.0
-    slack = SMALL_ERROR + largest_noise * matrices.shape[1]
+    slack = SUM_TOLERANCE + largest_noise * matrices.shape[1]
     unit = _rounding_unit(values[np.abs(values) >= zero_below])
     for matrix in restored:
         corrected = _undo_rounding(matrix, min(unit, FLOAT32_UNIT) if exact else unit, slack, exact=exact)
