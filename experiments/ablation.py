@@ -8,7 +8,7 @@ separately, on CIFAR-10 with 8 workers on the 53.8 % graphs.
     python -m experiments.ablation --data DIR      first train what is missing
     python -m experiments.ablation --lambda-n 0.1  another coefficient; parts that are off stay off
 
---list gives the running times. Only --details adds our extended study, in
+--list gives the running times. --details adds the study ablation_extended, in
 experiments/studies/extended/ablation.py.
 """
 
@@ -19,10 +19,15 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+import pandas as pd
+
+from aldsgd.logs import final_values
+from aldsgd.tables.cells import Table, heading_row
 from experiments.cli.study_command import main
-from experiments.report.paper.ablation import ablation_answer, ablation_table
+from experiments.report.paper.ablation import ablation_answer
+from experiments.report.paper.workers import FINAL_COLUMNS, differences, method_lines, paper_table, with_gains
+from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import ROTATING
-from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial
 from experiments.study.definition import Study
 
@@ -56,12 +61,43 @@ def trials(preset: str) -> Iterator[Trial]:
     yield Trial("AL-DSGD", al_dsgd, EQUAL_TERMS_ONE_GRAPH, baseline="D-PSGD")
 
 
+def table(log: pd.DataFrame) -> Table:
+    """Return the final accuracies, their gains over the first row of each block, and what rotation adds."""
+    runs = final_values(log)
+    for heading, names in {"weights": ["c1", "c2"], "pulls": ["p1", "p2"]}.items():
+        runs[heading] = [
+            ", ".join(f"{value:g}" for value in pair if pd.notna(value)) for pair in runs[names].to_numpy()
+        ]
+    runs = with_gains(runs)
+    # The single parts of AL-DSGD are our runs, and not the authors'.
+    runs["block"] = runs["block"].replace("As the authors compare", "Added to the authors' D-PSGD")
+    lines = method_lines(runs, FINAL_COLUMNS, "weights", "pulls")
+    if rotation := method_lines(gain_of_rotation(runs), FINAL_COLUMNS):
+        lines += [heading_row("method", "Rotation on equal terms: three graphs minus graph A"), *rotation]
+
+    subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
+    notes = (
+        "Gains are in points over the first row of the block. "
+        "Any pair of coefficients begins with the lowest-loss leader's. An isolated worker has no leader."
+    )
+    return paper_table("Ablation", log, lines, subject, notes, secondary=["weights", "pulls"])
+
+
+def gain_of_rotation(runs: pd.DataFrame) -> pd.DataFrame:
+    """Return each method on equal terms minus the same method on graph A alone, paired by seed."""
+    runs = runs.dropna(subset="key").assign(block="", fixed=runs["method"] + " on graph A")
+    fixed = runs[runs["comparison"] == EQUAL_TERMS_ONE_GRAPH]
+    fixed = fixed.assign(comparison=EQUAL_TERMS, method=fixed["fixed"], fixed="")
+    pairs = differences(pd.concat([runs[runs["comparison"] == EQUAL_TERMS], fixed]), "fixed")
+    return pairs.reindex(columns=runs.columns)
+
+
 STUDY = Study(
     name="ablation",
     output="paper_ablation",
     trials=trials,
     seeds=MID_SEEDS,
-    table=ablation_table,
+    table=table,
     verdicts=ablation_answer,
     verdict_preset="mid",
     figures=["figures.paper.ablation"],

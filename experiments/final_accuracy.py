@@ -11,7 +11,7 @@ gains on both base algorithms.
     python -m experiments.final_accuracy --data DIR      first train what is missing
     python -m experiments.final_accuracy --lambda-n 0.1  try another coefficient
 
---list gives the running times. Only --details adds our extended study, in
+--list gives the running times. --details adds the study final_accuracy_extended, in
 experiments/studies/extended/final_accuracy.py.
 Preset long trains the small ResNet for 200 epochs. Its rule, and those for the three verdicts of
 preset paper, are in docs/preregistration.md.
@@ -25,12 +25,15 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+import pandas as pd
+
+from aldsgd.tables.cells import Table
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import answers, verdicts_of_seed_0
 from experiments.report.paper.rules import SPARSE_GRAPH
 from experiments.report.paper.workers import workers_table
+from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
-from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.trials import Trial
 from experiments.study.definition import Study
 
@@ -50,12 +53,17 @@ def trials(preset: str) -> Iterator[Trial]:
     yield from on_equal_terms(cifar100, max_seeds=max_seeds)
 
 
+def table(log: pd.DataFrame) -> Table:
+    """Return each worker's final accuracy, their mean and the worst, and the gains over the base algorithm."""
+    return workers_table(log)
+
+
 STUDY = Study(
     name="final_accuracy",
     output="paper_final_accuracy",
     trials=trials,
     seeds=SEEDS,
-    table=workers_table,
+    table=table,
     verdicts=partial(answers, SPARSE_GRAPH),
     verdicts_by_seed=partial(verdicts_of_seed_0, SPARSE_GRAPH),
     figures=["figures.paper.final_accuracy"],

@@ -11,7 +11,7 @@ leaves out MATCHA, and preset paper adds AL-DSGD on two graphs, as in the author
     python -m experiments.sparsity --data DIR      first train what is missing
     python -m experiments.sparsity --lambda-n 0.1  try another coefficient
 
---list gives the running times. Only --details adds our extended study, in
+--list gives the running times. --details adds the study sparsity_extended, in
 experiments/studies/extended/sparsity.py. The rules for the three verdicts of preset paper, on the
 reported range of gains, are in docs/preregistration.md.
 """
@@ -24,12 +24,18 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+import pandas as pd
+
+from aldsgd.logs import final_values, mark_borrowed, paired_gains, pooled
+from aldsgd.tables.cells import Table, heading_row
+from aldsgd.tables.means import GAIN, Column, Line
+from aldsgd.tables.setting import level_name
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import answers, verdicts_of_seed_0
 from experiments.report.paper.rules import RANGE_OF_GAINS
-from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
+from experiments.report.paper.workers import paper_table, variant_name
+from experiments.settings import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
-from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.definition import Study
 
@@ -44,8 +50,37 @@ def trials(preset: str) -> Iterator[Trial]:
         yield from as_the_authors_compare(base, matcha=preset != "mid", max_seeds=max_seeds)
         if preset == "paper":
             two_graphs = base.but(method="aldsgd", core="dpsgd_released", graphs=2)
-            yield Trial(TWO_GRAPHS, two_graphs, AUTHORS, baseline="D-PSGD")
+            yield Trial("AL-DSGD on D-PSGD, two graphs", two_graphs, AUTHORS, baseline="D-PSGD")
         yield from on_equal_terms(base, matcha=preset != "mid", max_seeds=max_seeds)
+
+
+def table(log: pd.DataFrame) -> Table:
+    """Return the final accuracy and the gain over the base algorithm, with a column for each sparsity level."""
+    log = pooled(log)
+    runs = mark_borrowed(final_values(log))
+    runs["level"] = [
+        graph if pd.isna(edges) else f"{edges} edges ({level_name(graph)})"
+        for edges, graph in zip(runs["edges"], runs["graph"], strict=True)
+    ]
+    gains = {over: paired_gains(runs, ["worst", "mean"], over) for over in ("baseline", "original")}
+
+    def line(name: str, seeds: pd.Series, column: Column) -> Line:
+        return {"method": name} | {level: column.of(seeds[seeds.index == level]) for level in runs["level"].unique()}
+
+    lines = []
+    for worker in ("worst", "mean"):
+        for comparison, block in runs.groupby("comparison", sort=False):
+            lines.append(heading_row("method", f"{worker.capitalize()} worker, {comparison}"))
+            for method, own in block.set_index("level").groupby("method", sort=False):
+                lines.append(line(method, own[worker], Column(100, interval=True)))
+                for over, pairs in gains.items():
+                    pairs = pairs[(pairs["comparison"] == comparison) & (pairs["method"] == method)].set_index("level")
+                    for other, core in pairs[[over, "core"]].head(1).to_numpy():
+                        name = f"gain over {other}" if over == "baseline" else variant_name(method, core)
+                        lines.append(line(name, pairs[worker], GAIN))
+    subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."
+    note = "AL-DSGD rotates three graphs, unless its row says otherwise. The percentages are the authors' names."
+    return paper_table("Sparsity", log, lines, subject, "Gains are in points.", note)
 
 
 STUDY = Study(
@@ -53,7 +88,7 @@ STUDY = Study(
     output="paper_sparsity",
     trials=trials,
     seeds=MID_SEEDS,
-    table=sparsity_table,
+    table=table,
     verdicts=partial(answers, RANGE_OF_GAINS),
     verdicts_by_seed=partial(verdicts_of_seed_0, RANGE_OF_GAINS),
     figures=["figures.paper.sparsity"],

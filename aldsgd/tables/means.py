@@ -20,6 +20,10 @@ Line = dict[str, Cell | str]
 DIVERGED = "A row that says diverged has no mean, because the training of at least one seed diverged."
 
 
+def _diverged(count: int, seeds: int) -> str:
+    return "diverged" if count == seeds else f"{count} of {seeds} diverged"
+
+
 @dataclass(frozen=True)
 class Column:
     """How the mean of a quantity is written.
@@ -65,11 +69,13 @@ class Column:
 
     def of(self, seeds: Iterable[float]) -> Estimate:
         """Return the cell of the mean of one value per seed. A NaN is not skipped, and is taken for a diverged run."""
-        values = [self.scale * value for value in seeds]
+        values = list(seeds)
         if not values:
             return self.cell(None)
         mean = mean_interval(values)
-        return self.cell(mean, self.write(mean) if math.isfinite(mean.mean) else "diverged")
+        mean = Interval(self.scale * mean.mean, self.scale * mean.half_width, mean.n)
+        diverged = sum(not math.isfinite(value) for value in values)
+        return self.cell(mean, _diverged(diverged, mean.n) if diverged else self.write(mean))
 
 
 ACCURACY = Column(scale=100)
@@ -82,7 +88,7 @@ def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column
     if column.over in row and row[column.over].fillna("").eq("").all():
         return column.cell(None)
     if diverged := row["diverged"].sum():
-        return column.cell(no_mean, "diverged" if diverged == len(row) else f"{diverged} of {len(row)} diverged")
+        return column.cell(no_mean, _diverged(diverged, len(row)))
     if column.over in row:
         subtracted = block[block[key].isin(row[column.over]) & block["seed"].isin(row["seed"])]
         if subtracted["diverged"].any():
@@ -135,7 +141,8 @@ def mean_lines(
 def table_of_lines(caption: str, lines: Sequence[Mapping[str, Cell | str]], **fields: Any) -> Table:
     """Return the table of some rows of means. Its caption explains the mark of diverged runs, if there are any."""
     is_marked = any(isinstance(cell, Estimate) and "diverged" in str(cell) for line in lines for cell in line.values())
-    return Table.of(f"{caption} {DIVERGED}" if is_marked else caption, lines, **{"concise": True, **fields})
+    caption += f" {DIVERGED}" * (is_marked and "diverged" not in caption)
+    return Table.of(caption, lines, **{"concise": True, **fields})
 
 
 def means_table(
