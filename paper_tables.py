@@ -23,7 +23,7 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.records.listings import NoExperiments, names
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
 from aldsgd.support.outputs import write_output

@@ -16,7 +16,8 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.graphs.topology import Topology
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.atomic import replace_file
+from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError, brief
 
 RULES = ("nonzero", "released")

@@ -15,7 +15,7 @@ from aldsgd.records.keys import stem, without_folders
 from aldsgd.records.listings import all_lists, lists_locked, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError, one_line, writing
 
 #: The files of runs and lists, possibly inside other folders. Nothing else is ever extracted.

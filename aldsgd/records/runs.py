@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.support.cache import cache_dir, flush, replace_file
+from aldsgd.support.atomic import flush, replace_file
+from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError, package, writing
 

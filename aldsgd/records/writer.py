@@ -18,7 +18,7 @@ import numpy as np
 
 from aldsgd.records.keys import canonical
 from aldsgd.records.runs import FORMAT, Run, keep_copy
-from aldsgd.support.cache import flush, rename, replace_file
+from aldsgd.support.atomic import flush, rename, replace_file
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.support.paths import permitted
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 
 
 def folder() -> Path | None:

@@ -6,11 +6,16 @@ only the top-level name ``aldsgd``: the baselines are in ``aldsgd/baselines`` an
 
 import os
 import sys
+import time
 from pathlib import Path
 from types import TracebackType
 
 PACKAGE = Path(__file__).resolve().parents[1]
 INSTALLED = PACKAGE / "_parts"
+#: The variable that names the file from which a new process takes its parent's copies of the source.
+INHERITED = "ALDSGD_INHERITED_SOURCE"
+#: When the package was imported. A source file that is younger may differ from what was loaded.
+IMPORTED_AT = time.time()
 #: The packages and scripts beside ``aldsgd`` that can be run.
 COMMANDS = ("experiments", "figures", "paper_tables", "theory_report")
 
@@ -55,6 +60,11 @@ def is_command() -> bool:
     """Return whether Python was started with a command of this project, and not with a program that imports it."""
     console_script = bool(sys.argv) and Path(sys.argv[0]).name in ("aldsgd", "aldsgd.exe")
     return console_script or module_being_started().partition(".")[0] == "aldsgd" or runs_script()
+
+
+def may_train() -> bool:
+    """Return whether this process is a command other than a plotting script, or was started by one."""
+    return INHERITED in os.environ or is_command() and not module_being_started().startswith("figures.paper.")
 
 
 def let_ctrl_c_stop() -> None:

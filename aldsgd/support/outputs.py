@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from aldsgd.support import installation
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import plain, writing
 
 LIST_OF_OUTPUTS = ".aldsgd-outputs"

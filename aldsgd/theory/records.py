@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from aldsgd.records.provenance import environment
 from aldsgd.records.runs import as_written
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.support.paths import user_path

@@ -11,7 +11,6 @@ import os
 import sys
 import sysconfig
 import tempfile
-import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -23,10 +22,7 @@ from typing import Any
 
 from aldsgd.support import installation
 
-#: Names the file from which a new process takes its parent's copies.
-_INHERITED = "ALDSGD_INHERITED_SOURCE"
 _SUFFIXES = (".py", ".h", ".cpp")
-_IMPORTED_AT = time.time()
 #: Looked up before ``_CopyFinder`` is installed: sysconfig imports a module, and on Python 3.13 it is not reentrant.
 _STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 
@@ -44,7 +40,7 @@ def is_frozen() -> bool:
 
 def freeze_if_command() -> None:
     """Freeze the source of a command, or take over that of the process which started this one."""
-    if inherited := os.environ.pop(_INHERITED, None):
+    if inherited := os.environ.pop(installation.INHERITED, None):
         _inherit(inherited)
     elif installation.is_command():
         project_files()
@@ -75,11 +71,11 @@ def passed_on() -> Iterator[Path | None]:
         path = Path(file.name)
         marshal.dump((_copies, facts), file.file)
         file.flush()
-        os.environ[_INHERITED] = file.name
+        os.environ[installation.INHERITED] = file.name
     try:
         yield path
     finally:
-        os.environ.pop(_INHERITED, None)
+        os.environ.pop(installation.INHERITED, None)
 
 
 @contextmanager
@@ -166,7 +162,7 @@ def differs_from_disk() -> bool:
     # Without copies from the start, only the time of a file's last change can tell.
     try:
         loaded = loaded_modules(_project_paths()).values()
-        return any(os.stat(str(module.__file__)).st_ctime > _IMPORTED_AT for module in loaded)
+        return any(os.stat(str(module.__file__)).st_ctime > installation.IMPORTED_AT for module in loaded)
     except OSError:
         return True
 

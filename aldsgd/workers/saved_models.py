@@ -23,7 +23,7 @@ from torch.nn.modules.batchnorm import _BatchNorm
 
 from aldsgd.data.arrays import in_order, same_scale, tensor_of
 from aldsgd.data.shards import Standardised, normalise
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
 from aldsgd.support.paths import user_path
 from aldsgd.workers.flat_models import built, tested, unwrapped

@@ -13,7 +13,8 @@ from itertools import chain, count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.atomic import replace_file
+from aldsgd.support.cache import cache_dir
 from aldsgd.support.commands import name_of_script
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records

@@ -43,7 +43,7 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
 from aldsgd.support.installation import folder

@@ -19,7 +19,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from aldsgd.support import attempt
-from aldsgd.support.cache import rename
+from aldsgd.support.atomic import rename
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import write_named, write_output
 from experiments.running.command import Session, command

@@ -21,7 +21,7 @@ from aldsgd.records.listings import all_lists, listed_names, lists_locked, names
 from aldsgd.records.merging import check_other_seeds, check_same_code, joined
 from aldsgd.records.runs import Run, as_written, keep_copy, visible_files, write
 from aldsgd.records.store import RunStore, check_folder, open_log, read_run
-from aldsgd.support.cache import flush
+from aldsgd.support.atomic import flush
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.paths import user_path
 from experiments.running.command import Session, command

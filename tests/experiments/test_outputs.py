@@ -10,7 +10,7 @@ import pytest
 import paper_tables
 import theory_report
 from aldsgd.plots import source_data
-from aldsgd.support import cache, outputs
+from aldsgd.support import atomic, outputs
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_beside, write_output
 from aldsgd.workers.saved_models import save_models
@@ -94,7 +94,7 @@ def test_a_pdf_that_a_viewer_holds_open_stops_no_other_file(tmp_path, monkeypatc
         replace(source, target)
 
     monkeypatch.setattr(os, "replace", refusing)
-    monkeypatch.setattr(cache, "RENAME_WAITS", ())
+    monkeypatch.setattr(atomic, "RENAME_WAITS", ())
     assert tmp_path / "x.new.pdf" in figure_and_table(tmp_path / "x", 2)
     assert [path.name for path in before if path.read_bytes() == before[path]] == ["x.pdf"]
     assert "x.pdf cannot be replaced (Access is denied), and is out of date; wrote x.new.pdf" in capsys.readouterr().err

@@ -23,7 +23,7 @@ from aldsgd.records.archive import write_archive
 from aldsgd.records.keys import key, without_folders
 from aldsgd.records.listings import load_experiment, names, write_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.tools import pack
 from tests.helpers.calling import call, files

@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 
 from aldsgd.records.store import RunStore
-from aldsgd.support import cache
-from aldsgd.support.cache import replace_file
+from aldsgd.support import atomic
+from aldsgd.support.atomic import replace_file
 from experiments import run
 from tests.helpers.calling import call
 
@@ -97,7 +97,7 @@ def refuse_renames(monkeypatch, count, number=errno.EACCES):
         replace(source, target)
 
     monkeypatch.setattr(os, "replace", refusing)
-    monkeypatch.setattr(cache, "RENAME_WAITS", (0, 0, 0))
+    monkeypatch.setattr(atomic, "RENAME_WAITS", (0, 0, 0))
     return refused
 
 

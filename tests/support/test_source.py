@@ -56,7 +56,7 @@ def test_of_the_main_script_only_the_definitions_in_use_count(tmp_path, monkeypa
 
 def test_a_commit_is_not_clean_for_code_that_was_loaded_before_it(monkeypatch):
     monkeypatch.setattr(provenance, "_git_state", lambda root: ("abc", True))
-    monkeypatch.setattr(source, "_IMPORTED_AT", 0.0)  # so that every file has changed since
+    monkeypatch.setattr(source.installation, "IMPORTED_AT", 0.0)  # so that every file has changed since
     assert provenance.environment()["clean"] is False
 
 

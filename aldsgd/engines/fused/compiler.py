@@ -12,7 +12,8 @@ from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.atomic import replace_file
+from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import source
 

@@ -15,7 +15,7 @@ import torch
 
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.own_loop.method_state import parted
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 

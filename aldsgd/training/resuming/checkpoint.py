@@ -35,7 +35,7 @@ from torch import Tensor
 
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest
-from aldsgd.support.cache import rename
+from aldsgd.support.atomic import rename
 from aldsgd.support.errors import ConfigError, checked_format, difference, one_line, writing
 from aldsgd.support.paths import user_path
 from aldsgd.tracking.opened_files import INPUTS_FILE

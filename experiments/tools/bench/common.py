@@ -17,7 +17,7 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import check_folder
-from aldsgd.support.cache import replace_file
+from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.training.gradients import Passes
 from aldsgd.training.settings import Settings
