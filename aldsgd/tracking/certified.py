@@ -52,6 +52,7 @@ _NOT_DECIDING = (
     "aldsgd/training/signals.py",
     "aldsgd/training/unused_settings.py",
     "aldsgd/training/watching.py",
+    "aldsgd/logs.py",
     "aldsgd/tuning/",
     "aldsgd/engines/fused/",
     "aldsgd/engines/gpu/",
