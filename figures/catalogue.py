@@ -1,46 +1,65 @@
-"""The functions that draw each study.
+"""Draw the figure of a study.
 
-A module of ``Study.figures`` defines either a ``FIGURE``, which plots results as those in ``figures/paper`` do, or a
-function ``draw``, which reads a results folder itself. A study without such a module gets the general figure.
+A module of ``Study.figures`` defines ``plot(log)``. One that combines several logs, or reads the theory's tables,
+defines ``draw(results, out, width)`` instead. A study without a module gets the figure of its table.
 """
 
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 from importlib import import_module
-from inspect import signature
 from pathlib import Path
 
+import pandas as pd
+
+from aldsgd.plots import style
+from aldsgd.plots.widths import PAGE_WIDTH
+from aldsgd.records.listings import MissingRuns
+from experiments.report.missing import training_hint_for, warn_of_incomplete_table
+from experiments.study.catalogue import folder_for, paper_studies, study_named
 from experiments.study.definition import Study
-from experiments.study.results import Results
-from figures import style
 
 #: Takes the folder of results, the output folder and the width in inches, and returns the files written.
 Draw = Callable[..., list[Path]]
 
 
+def plot_function(study: Study) -> style.Plot:
+    """Return the function that makes a study's figure from its log."""
+    for module in map(import_module, study.figures):
+        if not hasattr(module, "draw"):
+            return module.plot
+    return partial(import_module("figures.general").plot_study, study)
+
+
+def save_figures(study: Study, log: pd.DataFrame, stem: Path, width: float = PAGE_WIDTH) -> list[Path]:
+    """Draw a log of a study, which may have changed settings, and return the files written."""
+    return style.draw(plot_function(study), getattr(log, "log", log), stem, width)
+
+
+def _named_log(study: Study, results: Path, preset: str = "") -> tuple[pd.DataFrame, str]:
+    """Return a study's log and the name of its figure. Raises MissingRuns if the folder has none of its runs."""
+    loaded = study.load(results, preset or None)
+    if (log := loaded.log).empty:
+        hint = training_hint_for(study, loaded)
+        raise MissingRuns(" ".join(f"no run of {study.output} is recorded in {results}. {hint}".split()))
+    warn_of_incomplete_table(f"{study.output}.{preset}", results)
+    if log["preset"].iloc[0] != "paper" and study in paper_studies():  # a bare name would suggest the paper's network
+        preset = log["preset"].iloc[0]
+    return log, ".".join(filter(None, (study.output, preset)))
+
+
+def recorded_log(output: str, results: Path | None) -> tuple[pd.DataFrame, str]:
+    """Return the log and the file name for a plotting script that was given no log."""
+    return _named_log(study_named(output), results or folder_for([output]))
+
+
+def draw_study(study: Study, results: Path, out: Path, width: float = PAGE_WIDTH, preset: str = "") -> list[Path]:
+    """Draw a study from a folder of results, and return the files written."""
+    log, name = _named_log(study, results, preset)
+    return save_figures(study, log, Path(out, name), width)
+
+
 def draw_functions(study: Study, preset: str = "") -> list[Draw]:
-    """Return the functions that draw a study. With a preset, return only those that can select one."""
-    functions = [
-        replace(module.FIGURE, study=study.name).draw if hasattr(module, "FIGURE") else module.draw
-        for module in map(import_module, study.figures)
-    ]
-    functions = functions or [partial(import_module("figures.general").draw, study)]
-    if not preset:
-        return functions
-    return [partial(draw, preset=preset) for draw in functions if selects_preset(draw)]
-
-
-def selects_preset(draw: Draw) -> bool:
-    return "preset" in signature(draw, follow_wrapped=False).parameters
-
-
-def save_figures(study: Study, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
-    """Draw the runs that a script has loaded, which may have changed settings, and return the files written."""
-    modules = [import_module(name) for name in study.figures]
-    if figures := [module.FIGURE for module in modules if hasattr(module, "FIGURE")]:
-        return [path for figure in figures for path in figure.save(results, stem, width)]
-    if not modules or results.changes:  # a function that reads the folder itself would draw the unchanged runs
-        return import_module("figures.general").save(study, results, stem, width)
-    functions = draw_functions(study, results.name.partition(".")[2])
-    return [path for draw in functions for path in draw(results.folder, stem.parent, width)]
+    """Return the functions that draw a study. Those that read the folder themselves have no choice of preset."""
+    if functions := [module.draw for module in map(import_module, study.figures) if hasattr(module, "draw")]:
+        return [] if preset else functions
+    return [partial(draw_study, study, preset=preset)]

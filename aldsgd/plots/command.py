@@ -9,30 +9,21 @@ from pathlib import Path
 import pandas as pd
 
 from aldsgd.logs import read_log
-from aldsgd.plots import sheets, style
+from aldsgd.plots import sheets, style, values
 from aldsgd.plots.options import output_folder, script_parser
 from aldsgd.support.errors import ConfigError, plain
 
 
-def select(log: pd.DataFrame, **wanted: Sequence[str] | None) -> pd.DataFrame:
-    """Return the rows that have these values in these columns. Raises ConfigError for a value that no row has."""
-    chosen = log
-    for column, names in wanted.items():
-        if names:
-            known = {name.casefold(): name for name in chosen[column].unique()}
-            for name in names:
-                if name.casefold() not in known:
-                    choices = ", ".join(f'"{plain(each)}"' for each in known.values())
-                    raise ConfigError(f'there is no {column} "{plain(name)}" to draw; choose from: {choices}')
-            chosen = chosen[chosen[column].isin([known[name.casefold()] for name in names])]
-    chosen = chosen.copy(deep=False)
-    chosen.attrs["whole"] = lambda: log  # a function, because pandas copies the attributes with every operation
-    return chosen
-
-
-def whole(log: pd.DataFrame) -> pd.DataFrame:
-    """Return the log from which ``select`` took these rows. A gain needs its baseline, even if that is not drawn."""
-    return log.attrs.get("whole", lambda: log)()
+def keep_named(log: pd.DataFrame, column: str, names: Sequence[str] | None) -> pd.DataFrame:
+    """Return the rows that have one of these names in a column. Raises ConfigError for a name that no row has."""
+    if not names:
+        return log
+    known = {name.casefold(): name for name in log[column].unique()}
+    for name in names:
+        if name.casefold() not in known:
+            choices = ", ".join(f'"{plain(each)}"' for each in known.values())
+            raise ConfigError(f'there is no {column} "{plain(name)}" to draw; choose from: {choices}')
+    return values.select(log, log[column].isin([known[name.casefold()] for name in names]))
 
 
 def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None) -> int:
@@ -45,7 +36,7 @@ def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None) ->
             stem = f"{name}.{options.log.stem.removeprefix(f'{log.study.iloc[0]}.')}"
         else:
             log, stem = import_module("figures.catalogue").recorded_log(name, options.results)
-        log = select(log, comparison=options.comparison, method=options.methods)
+        log = keep_named(keep_named(log, "comparison", options.comparison), "method", options.methods)
         with sheets.requested(options.figure_width, options.figure_style) as width:
             written = style.draw(plot, log, output_folder(options.out, width) / stem, width)
     except ConfigError as error:

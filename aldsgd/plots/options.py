@@ -26,9 +26,7 @@ def add_style_options(parser: argparse.ArgumentParser) -> None:
     parser.set_defaults(figure_width=None, figure_style=None)
     group = parser.add_argument_group("style of the figures")
     if "--width" not in parser._option_string_actions:
-        described = (
-            "figure width in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
-        )
+        described = "figure width in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
         group.add_argument("--width", dest="figure_width", type=_width, metavar="INCHES", help=described)
     if "--style" not in parser._option_string_actions:
         described = "matplotlib style file with your fonts, sizes and colours, or the name of a built-in style"

@@ -228,10 +228,18 @@ def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.n
     return np.array(means), np.nan_to_num(halves)
 
 
+def within_percent(axes: Axes) -> None:
+    """Cut the axes whose label ends with "(%)" at 0 and 100, which an interval of few seeds may pass."""
+    for axis, limit in ((axes.xaxis, axes.set_xlim), (axes.yaxis, axes.set_ylim)):
+        if axis.get_label_text().endswith("(%)"):
+            low, high = axis.get_view_interval()
+            limit(max(low, -2), min(high, 102))
+
+
 def epoch_axis(axes: Axes) -> None:
     """A horizontal axis of whole epochs."""
     axes.set_xlabel("epoch")
-    axes.xaxis.set_major_locator(MaxNLocator(5, integer=True, steps=[1, 2, 5, 10]))
+    axes.xaxis.set_major_locator(MaxNLocator("auto", integer=True, steps=[1, 2, 5, 10]))
 
 
 def legend(

@@ -2,8 +2,8 @@
 
 from functools import partial
 
-from figures.paper.ablation import plot_gains
-from figures.paper.common import METHOD, PaperFigure
+from aldsgd.plots.panels import METHOD
+from figures.paper import ablation
 
 _NOTES = (
     "The first row of each block stays on graph A and leaves two workers disconnected from the others. "
@@ -11,5 +11,4 @@ _NOTES = (
     "The authors' D-PSGD uses only the first two matchings of a graph, so exchanging the second and third "
     "connects all workers."
 )
-FIGURE = PaperFigure("causes", partial(plot_gains, notes=_NOTES))
-draw = FIGURE.draw
+plot = partial(ablation.plot, notes=_NOTES)

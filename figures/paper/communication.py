@@ -1,77 +1,62 @@
-"""Test accuracy against the bytes that all workers have sent."""
+"""Test accuracy against the bytes that all workers have sent.
+
+python -m figures.paper.communication results/communication.mid.csv --out my_figures
+"""
 
 import sys
 
+import numpy as np
+import pandas as pd
+import seaborn as sns
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.plots import source_data
-from aldsgd.records.runs import Run
-from experiments.report.paper.communication import (
-    byte_unit,
-    lost_target_note,
-    reference_row,
-    target_accuracy,
-    target_note,
-)
-from experiments.report.paper.convergence import mean_accuracy, network_curve
-from experiments.study.results import Results
-from figures import style
-from figures.paper.common import (
-    ACCURACY,
-    REFERENCE,
-    PaperFigure,
-    add_caption,
-    add_legend,
-    column_title,
-    explain_comparisons,
-    finish_panels,
-    lag_note,
-    plot_curves,
-    recorded_groups,
-)
+from aldsgd.tables.targets import describe_target, target_accuracy
 
-_SCHEDULE = (
+from aldsgd.logs import METHOD, curves, drop_epochs, over_workers
+from aldsgd.plots import palette, panels, seeds, style, values
+from aldsgd.plots.command import main
+
+SUBJECT = "The mean of the workers' test accuracies against the bytes that all workers have sent."
+DROPS = (
     "The curves jump where the learning rate drops. All methods drop it at the same epochs, so one that sends less "
     "per step gets there after fewer bytes."
 )
+DROP = {"linestyle": ":", "linewidth": 0.8, "zorder": 1}
 
 
-def plot(results: Results) -> Figure:
-    """Draw one panel per comparison."""
-    unit, unit_size = byte_unit(results)
+def plot(log: pd.DataFrame) -> Figure:
+    log = values.drawable(log)
+    points = over_workers(curves(log))
+    points["gigabytes_sent"] = points["logical_bytes"].astype(float) / 1e9
+    frame = values.of_runs(points, "mean", keep=("gigabytes_sent",))
+    unit, factor = ("GB", 1) if log["logical_bytes"].max() >= 5e9 else ("MB", 1000)
+    # seaborn averages only the seeds at equal x, and MATCHA's bytes differ from seed to seed.
+    frame["sent"] = factor * frame.groupby([*METHOD, "epoch"])["gigabytes_sent"].transform("mean")
+    all_points = over_workers(curves(values.drawable(values.whole(log))))
+    target, looks, drops = 100 * target_accuracy(all_points), palette.looks(log), drop_epochs(log)
 
-    def sent(run: Run) -> dict[int, float]:
-        return {epoch: total / unit_size for epoch, total in network_curve(run, "logical_bytes").items()}
+    figure, facets = panels.facets(frame)
+    references = []
+    for axes, data in facets.items():
+        bands = {"errorbar": seeds.interval, "err_kws": {"alpha": 0.13, "linewidth": 0}}
+        sns.lineplot(data, x="sent", y="value", **palette.semantics(looks), **bands, ax=axes)
+        panels.thin_markers(axes)
+        for method, curve in data.drop_duplicates(["method", "epoch"]).groupby("method"):
+            for sent in np.interp(drops, curve["epoch"], curve["sent"]):
+                axes.axvline(sent, color=looks[method].color, **DROP)
+        if np.isfinite(target):
+            references = [axes.axhline(target, label=f"target, {target:.1f} %", **panels.REFERENCE)]
+        axes.set_xlabel(f"sent ({unit})")
+    references += [Line2D([], [], color="0.2", label="learning rate drops", **DROP)] if drops else []
+    style.key(figure, [*seeds.handles(looks, log), *references], handlelength=3)
 
-    groups = recorded_groups(results)
-    reference = reference_row(results) or groups[0][0]
-    target = target_accuracy(reference)
-    figure, (panels,) = style.grid(1, len(groups), 3.0, 2.3, across=len(groups), sharex="all", sharey="all")
-    for axes, rows in zip(panels, groups, strict=True):
-        plot_curves(axes, rows, mean_accuracy, against=sent, quantity=ACCURACY, worker="mean")
-        line = axes.axhline(100 * target, label=f"target, {100 * target:.1f} %", **REFERENCE)
-        source_data.record(axes, [{"quantity": "target accuracy (%)", "value": 100 * target}])
-        axes.set(xlabel=f"sent ({unit})", ylabel=f"mean worker's {ACCURACY}")
-        if len(groups) > 1:
-            axes.set_title(column_title(results, rows[0]))
-    add_legend(figure, results.rows, line)
-    subject = (
-        "The mean of the workers' test accuracies against the bytes that all workers have sent"
-        + ", with one panel per comparison" * (len(groups) > 1)
-        + "."
-    )
-    steps = _SCHEDULE if reference.config.lr_drops else ""
-    note = target_note(reference) + lost_target_note(results, target)
-    notes = steps, lag_note(reference.config), note, explain_comparisons(results)
-    add_caption(figure, results, subject, *notes, intervals="bands")
-    return finish_panels(figure)
+    notes = DROPS * bool(drops), panels.explain_lag(log), describe_target(all_points), panels.explain_methods(log)
+    return panels.finish(figure, log, frame, SUBJECT, *notes, intervals="bands")
 
-
-FIGURE = PaperFigure("communication", plot)
-draw = FIGURE.draw
 
 if __name__ == "__main__":
-    raise SystemExit(FIGURE.main())
+    sys.exit(main(plot, "paper_communication"))

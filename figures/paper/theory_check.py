@@ -3,7 +3,7 @@
 import numpy as np
 from matplotlib.figure import Figure
 
-from figures import style
+from aldsgd.plots.sheets import sheet
 
 #: Smaller values are the rounding errors of float64. They are left out, or drawn at this height if all are.
 ROUNDING = 1e-12
@@ -16,7 +16,7 @@ def plot_against_prediction(measured: np.ndarray, predicted: np.ndarray | None, 
     def visible(values: np.ndarray) -> np.ndarray:
         return np.maximum(values, ROUNDING) if is_zero else np.where(values > ROUNDING, values, np.nan)
 
-    with style.sheet():
+    with sheet():
         figure = Figure(figsize=(4.2, 2.7), layout="constrained")
         axes, steps = figure.subplots(), first + np.arange(len(measured))
         # Without markers, a value between two zeros would not show.
