@@ -29,11 +29,8 @@ def _plot_workers(axes: Axes, position: int, workers: pd.DataFrame, marked: list
     bars = {"errorbar": seeds.interval, "err_style": "bars", "err_kws": {"elinewidth": 0.6}}
     dots = {"marker": "o", "markersize": 4.5 if narrow() else 10, "linestyle": "none"}
     for is_marked, data in workers.assign(place=places).groupby(workers["worker"].isin(marked)):
-        look = (
-            MARKED
-            if is_marked
-            else OTHERS | {"color": (color := palette.color(position, "0.1")), "markeredgecolor": color}
-        )
+        color = palette.color(position, OTHERS["color"])
+        look = MARKED if is_marked else OTHERS | {"color": color, "markeredgecolor": color}
         sns.lineplot(data, x="place", y="value", **look, **dots, **bars, ax=axes)
     for dot in () if narrow() else means.dropna().itertuples():
         ink = "white" if dot.worker in marked else "0.1"

@@ -155,9 +155,7 @@ def explain_methods(log: pd.DataFrame) -> str:
 
 def explain_lag(log: pd.DataFrame) -> str:
     """Return the sentence on why the workers' curves dip, for the two networks with which that was seen."""
-    lag = (
-        "Before each drop of the learning rate, single workers fall behind, in part through their BatchNorm statistics."
-    )
+    lag = "Before each drop of the learning rate, single workers fall behind, partly through BatchNorm statistics."
     return lag if logs.drop_epochs(log) and log["model"].iloc[0] in ("small ResNet", "narrow ResNet-50") else ""
 
 

@@ -30,7 +30,7 @@ def whole(log: pd.DataFrame) -> pd.DataFrame:
 
 
 def drawable(log: pd.DataFrame) -> pd.DataFrame:
-    """Return the runs that may be averaged, under the names of the legend, and with their panel's title as ``block``."""
+    """Return the runs that may be averaged, with the names of the legend, and their panel's title as ``block``."""
     log = logs.mark_borrowed(logs.pooled(log))
     blocks = log[logs.BLOCK].drop_duplicates()
     return log.assign(block=block_names(blocks).to_numpy()[log.groupby(logs.BLOCK, sort=False).ngroup()])

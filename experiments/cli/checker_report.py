@@ -14,7 +14,7 @@ from markupsafe import Markup
 from matplotlib.figure import Figure
 
 import figures
-from aldsgd.plots.sheets import restyled
+from aldsgd.plots.sheets import restyled, sheet
 from aldsgd.support.errors import amount, join_first
 from aldsgd.support.outputs import write_named, write_output
 from aldsgd.tables.cells import Table
@@ -26,7 +26,6 @@ from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import EXPECTED, Row, as_html, assumed, heading, legend, sections
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_summary import paper_verdict, summarise, summarise_base
-from figures import style
 from figures.paper.graph import plot_groups
 from figures.paper.theory_check import ROUNDING, plot_against_prediction
 
@@ -150,7 +149,7 @@ def _as_latex(table: Mapping[str, Sequence[Row]], details: str) -> str:
 
 
 def _as_data_url(figure: Figure) -> str:
-    with restyled({"svg.hashsalt": "aldsgd"}), style.sheet():  # the salt makes the file reproducible
+    with restyled({"svg.hashsalt": "aldsgd"}), sheet():  # the salt makes the file reproducible
         figure.savefig(svg := io.BytesIO(), format="svg", metadata=dict.fromkeys(("Date", "Creator")))
     return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
 

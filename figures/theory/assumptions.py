@@ -6,11 +6,12 @@ whose leader is the truly best candidate: by the mini-batch loss, by degree, and
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
-from figures import style
-from figures.common import Figure, figure
+from figures.common import figure
 from figures.theory.common import COLORS, Frames, frames, plain
 
 KINDS = ["dataset", "model"]

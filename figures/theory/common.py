@@ -4,8 +4,12 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from matplotlib.axes import Axes
+from matplotlib.ticker import LogLocator
 
+from aldsgd.method.catalogue import Look
+from aldsgd.plots import palette
 from aldsgd.theory import records
+from baselines import discovery
 from experiments.shared.theory_common import Frames
 
 # For what is no method: levels, workers, graphs; none is a method's colour. Told apart by marker as well.
@@ -21,7 +25,22 @@ def frames(results: Path, script: str) -> Frames:
 
 def plain(number: int) -> dict:
     """Colour and marker of the line with this number."""
-    return {"color": COLORS[number % len(COLORS)], "marker": MARKERS[number % len(MARKERS)], "markersize": 4}
+    color = palette.color(number, COLORS[number % len(COLORS)])
+    return {"color": color, "marker": MARKERS[number % len(MARKERS)], "markersize": 4}
+
+
+def method_look(method: str) -> Look:
+    """Return the look of a method. The paper's four get the first colours of a user's style, and others the fifth."""
+    look, order = discovery.look(method), ["D-PSGD", LEADERS["dpsgd"], "MATCHA", LEADERS["matcha"], method]
+    return look._replace(color=palette.color(order.index(method), look.color))
+
+
+def plain_log(axes: Axes) -> None:
+    """A logarithmic vertical axis with plain numbers, few and short enough to be read: 500, 1k, 20k."""
+    axes.set_yscale("log")
+    axes.yaxis.set_major_locator(LogLocator(10, subs=(1, 2, 5), numticks=4))
+    axes.yaxis.set_minor_formatter("")
+    axes.yaxis.set_major_formatter(lambda y, _: f"{y / 1000:g}k" if y >= 1000 else f"{y:g}")
 
 
 def ticks_at(axes: Axes, values: Iterable[float]) -> None:

@@ -7,11 +7,14 @@ graphs. The 95 % intervals over runs are mostly narrower than a marker.
 
 from pathlib import Path
 
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+
+from aldsgd.plots import style
 from aldsgd.theory import records
 from experiments.report.tables.theory_floor import FLOOR_TESTS, PROBLEM_HEADINGS
-from figures import style
-from figures.common import Figure, figure
-from figures.theory.common import Frames, frames, ticks_at
+from figures.common import figure
+from figures.theory.common import Frames, frames, method_look, ticks_at
 
 
 def read(results: Path, name: str) -> Frames:
@@ -31,7 +34,8 @@ def draw(tables: Frames) -> Figure:
         for method, rows in curves.items():
             points = rows[(rows["problem"] == problem) & (rows["method"] == method)].sort_values("eta")
             bars = [points["mean"] - points["low"], points["high"] - points["mean"]]
-            axes.errorbar(points["eta"], points["mean"], bars, **style.look(method)._asdict(), elinewidth=0.7)
+            axes.errorbar(points["eta"], points["mean"], bars, **method_look(method)._asdict(), elinewidth=0.7)
         ticks_at(axes, [eta for rows in curves.values() for eta in rows["eta"]])
-    style.legend(fig, list(curves))
+    handles = [Line2D([], [], label=method, **method_look(method)._asdict()) for method in curves]
+    style.key(fig, handles, handlelength=2 if style.narrow() else 2.6)
     return fig

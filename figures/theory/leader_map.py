@@ -7,12 +7,12 @@ and at the cell nearest to the README's coefficients, for other alphas.
 
 import matplotlib
 import numpy as np
-from matplotlib.figure import SubFigure
+from matplotlib.figure import Figure, SubFigure
 
+from aldsgd.plots import style
 from aldsgd.theory.leaders import README, pulls
 from experiments.report.statements import CORES
-from figures import style
-from figures.common import Figure, figure
+from figures.common import figure
 from figures.theory.common import Frames, frames, plain
 
 #: b and c of the coefficients of the README.

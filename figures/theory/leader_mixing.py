@@ -9,13 +9,14 @@ from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
 from experiments.report.statements import graph_name
-from figures import style
-from figures.common import Figure, figure
-from figures.theory.common import LEADERS, Frames, frames
+from figures.common import figure
+from figures.theory.common import LEADERS, Frames, frames, method_look
 
 
 def cases(rows) -> list[tuple[str, int]]:
@@ -46,12 +47,12 @@ def decides(axes: Axes, rows, shown) -> None:
     worst = rows[rows["leaders"] == "adversarial"]
     y = np.arange(len(shown))
     low, high = values(worst, shown, "low"), values(worst, shown, "high")
-    known, color = np.isfinite(high), style.look(LEADERS["dpsgd"]).color
+    known, color = np.isfinite(high), method_look(LEADERS["dpsgd"]).color
     axes.hlines(y[known], low[known], high[known], color=color, linewidth=4, alpha=0.35)
     axes.plot(low[~known], y[~known], "|", color=color, markersize=7, markeredgecolor=color)
     axes.plot(values(readme, shown, "one_step"), y, "x", color="0.3", markersize=4, markeredgecolor="0.3")
     for method, own in (("D-PSGD", alone), (LEADERS["dpsgd"], readme)):
-        look = style.look(method)
+        look = method_look(method)
         axes.plot(values(own, shown, "low"), y, look.marker, color=look.color, markersize=4)
     axes.axvline(1, color="0.4", linewidth=0.8, linestyle=":")
     axes.set_xlabel("contraction rate r")
@@ -62,7 +63,7 @@ def averaged(axes: Axes, rows, shown) -> None:
     axes.set_title("(b) effective number of workers")
     own = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for (core, method), up in zip(LEADERS.items(), (-0.15, 0.15), strict=True):
-        look = style.look(method)
+        look = method_look(method)
         axes.plot(values(own[own["core"] == core], shown, "averaged"), np.arange(len(shown)) + up, linestyle="none",
                   marker=look.marker, color=look.color, markersize=4)  # fmt: skip
     axes.axvline(8, color="0.4", linewidth=0.8, linestyle=":")
@@ -75,7 +76,7 @@ def observed(axes: Axes, rows, runs) -> None:
     readme = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for core, method in LEADERS.items():
         own = runs[runs["core"] == core]
-        look = style.look(method)
+        look = method_look(method)
         for (level, count), group in own.groupby(["level", "graphs"], sort=False):
             if "random_rate" in group:
                 model = group["random_rate"].mean()
@@ -99,7 +100,7 @@ def draw(tables: Frames) -> Figure:
     decides(left, rows, shown)
     averaged(middle, rows, [case for case in shown if case[0][0].isdigit()])
     observed(right, rows, tables["leader_runs"])
-    looks = {method: style.look(method) for method in ("D-PSGD", *LEADERS.values())}
+    looks = {method: method_look(method) for method in ("D-PSGD", *LEADERS.values())}
     shared: dict[str, Any] = {"linestyle": "none", "markersize": 4.5}
     worst = looks[LEADERS["dpsgd"]].color
     handles = [

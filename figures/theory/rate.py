@@ -8,11 +8,12 @@ n = 8, where it is proved. (d) Against n at the largest K (quadratics, zeta = 0)
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from figures import style
-from figures.common import Figure, figure
-from figures.theory.common import Frames, frames, plain, ticks_at
+from aldsgd.plots import style
+from figures.common import figure
+from figures.theory.common import Frames, frames, method_look, plain, plain_log, ticks_at
 
 COMPARED = {
     "D-PSGD": "--",
@@ -53,11 +54,11 @@ def against_workers(axes: Axes, rows) -> None:
     last = rows[(rows["K"] == rows["K"].max()) & (rows["problem"] == "quadratics, zeta = 0")]
     one = last[(last["n"] == 1) & (last["method"] == "D-PSGD")]["mean"].iloc[0]
     for method, line in COMPARED.items():
-        part, look = last[last["method"] == method], style.look(NAMES.get(method, method))
+        part, look = last[last["method"] == method], method_look(NAMES.get(method, method))
         axes.plot(part["n"], part["mean"] / one, **look._asdict() | {"linestyle": line})
     n = np.array(sorted(last["n"].unique()), dtype=float)
     axes.plot(n, n**-0.5, color="0.5", linewidth=0.8)
-    style.plain_log(axes, "y")
+    plain_log(axes)
     axes.annotate(r"$n^{-1/2}$", (n[len(n) // 3], n[len(n) // 3] ** -0.5), (-22, -14), textcoords="offset points",
                   color="0.4", fontsize=style.small(7))  # fmt: skip
     ticks_at(axes, n)
@@ -76,11 +77,11 @@ def floor(axes: Axes, rows) -> None:
 def moments(axes: Axes, rows) -> None:
     axes.set(title="(f) exact moments, simulation", xscale="log", xlabel="step", ylabel=r"$E\|(I-J)X\|^2/n$")
     for method, own in rows[rows["quantity"] == "consensus"].groupby("method", sort=False):
-        look = style.look(method)
+        look = method_look(method)
         axes.plot(own["step"], own["exact"], color=look.color, linestyle=look.linestyle)
         axes.plot(own["step"], own["simulated"], color=look.color, marker=look.marker, markersize=look.markersize,
                   linestyle="none")  # fmt: skip
-    style.plain_log(axes, "y")
+    plain_log(axes)
 
 
 @figure("theory_rate", frames)
@@ -105,7 +106,7 @@ def draw(tables: Frames) -> Figure:
     second = NAMES["AL-DSGD, losses of a second draw"]
     where = dict.fromkeys(tables["rate_exact"]["method"], "f")
     where |= {"D-PSGD": "d, f", "AL-DSGD on D-PSGD": "d, f", second: "d"}
-    handles += [Line2D([], [], **style.look(method)._asdict(), label=f"{style.brief(method)} ({panels})")
+    handles += [Line2D([], [], **method_look(method)._asdict(), label=f"{method} ({panels})")
                 for method, panels in where.items()]  # fmt: skip
     style.key(fig, handles, 5, handlelength=2.4)
     return fig

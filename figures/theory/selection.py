@@ -9,12 +9,13 @@ trajectories to AL-DSGD's, rate 0.4, in units of that between the minima, a line
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
-from figures import style
-from figures.common import Figure, figure
-from figures.theory.common import COLORS, Frames, frames, ticks_at
+from figures.common import figure
+from figures.theory.common import COLORS, Frames, frames, method_look, ticks_at
 
 #: What the tables call a method -> what comparisons call it.
 SHOWN = {
@@ -31,7 +32,7 @@ MINIMA = {"F": "minimum of\nthe loss", "AL-DSGD": "minimum of\nthe mixture", "pr
 
 def small(method: str) -> dict:
     """Colour and small marker of a method."""
-    look = style.look(SHOWN[method])
+    look = method_look(SHOWN[method])
     return {"color": look.color, "marker": look.marker, "markersize": 3.5}
 
 

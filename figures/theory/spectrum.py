@@ -7,11 +7,12 @@ averages (decay 0.9) against rho: the same rho can average different numbers.
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 
+from aldsgd.plots import style
 from experiments.report.statements import CORES, graph_name
-from figures import style
-from figures.common import Figure, figure
-from figures.theory.common import Frames, frames, plain
+from figures.common import figure
+from figures.theory.common import Frames, frames, method_look, plain
 
 SHOWN = ("paper:100", "paper:69.2", "paper:53.8", "matcha:1", "matcha:3", "ring")
 SCHEDULES = (
@@ -51,7 +52,7 @@ def schedules(axes: Axes, rows) -> None:
     axes.set_xlabel("graph density (%)")
     axes.grid(False, axis="x")
     for k, (method, count, label, known, marker) in enumerate(SCHEDULES):
-        color = style.look(known).color
+        color = method_look(known).color
         own = rows[(rows["method"] == method) & (rows["graphs"] == count) & (rows["order"] == "uniform")]
         own = own.set_index("graph").reindex(levels)
         axes.plot(
