@@ -117,6 +117,12 @@ def name_methods(axes: Axes, names: Sequence[str], *, letters: int) -> None:
     axes.xaxis.grid(False)
 
 
+def separate(axes: Axes, count: int) -> None:
+    """Draw grid lines between the positions 0, 1, ... of the horizontal axis."""
+    axes.set_xticks([position - 0.5 for position in range(1, count)], minor=True)
+    axes.tick_params(axis="x", which="minor", length=0, gridOn=True)
+
+
 def write_above(axes: Axes, texts: Sequence[str], bold: Iterable[bool], *, upright: bool = False) -> None:
     """Write texts above the positions 0, 1, ... of a panel. As tick labels they are outside it, and get their room."""
     top = axes.secondary_xaxis("top")

@@ -40,8 +40,7 @@ def plot_block(axes: Axes, workers: pd.DataFrame, gains: pd.DataFrame, looks: di
         axes.set(xticks=[], xlabel="method")
     else:
         texts["mean"] += (" " if upright else "\n") + texts["interval"]
-        axes.set_xticks([position - 0.5 for position in range(1, len(methods))], minor=True)
-        axes.tick_params(which="minor", length=0, gridOn=True)
+        panels.separate(axes, len(methods))
     panels.write_above(axes, texts["mean"].fillna("").str.strip(), texts["excludes_zero"].eq(True), upright=upright)
 
 

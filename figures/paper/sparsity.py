@@ -32,7 +32,7 @@ def plot(log: pd.DataFrame) -> Figure:
         [values.of_runs(final_values(log), "worst", "mean"), values.gains(log, "mean")], ignore_index=True
     )
     levels = log.drop_duplicates("graph").sort_values("edges", ascending=False, kind="stable")
-    order, looks = list(levels["graph"]), palette.looks(log)
+    order, looks = list(levels["graph"]), palette.looks(pd.concat([log[log["graphs"] != 2], log]))  # two graphs last
 
     figure, facets = panels.facets(frame)
     for axes, data in facets.items():
@@ -51,7 +51,8 @@ def plot(log: pd.DataFrame) -> Figure:
             errorbar=seeds.interval,
             dodge=dodge,
             linewidth=1.2,
-            markersize=4,
+            markersize=4.5,
+            markeredgewidth=0.4,
             err_kws={"linewidth": 0.8},
             legend=False,
             ax=axes,
@@ -63,6 +64,7 @@ def plot(log: pd.DataFrame) -> Figure:
             axes.axhline(0, **panels.REFERENCE)
         axes.set_xticks(range(len(order)), levels["edges"].astype("string").fillna(levels["graph"].map(style.verbatim)))
         axes.set_xlabel("edges per graph")
+        panels.separate(axes, len(order))
     style.key(figure, seeds.handles(looks, log), handlelength=3)
 
     edges = panels.split_runs(log).query("graphs > 1")["edges"].unique()
