@@ -30,9 +30,9 @@ COLUMNS = {
     **dict.fromkeys(("on_curve", "diverged", "borrowed", "apart"), "bool"),
     **dict.fromkeys(("graphs", "workers", "epochs", "batch"), "int64"),
     **dict.fromkeys(("lr", "momentum", "weight_decay", "c1", "c2", "p1", "p2", "retrained_accuracy"), "float64"),
-    **dict.fromkeys(("lr_drops", "precision", "split", "algorithm", "core", "label", "original"), "str"),
+    **dict.fromkeys(("lr_drops", "precision", "split", "algorithm", "core", "original"), "str"),
     **dict.fromkeys(("device", "engine", "look", "used_edges", "unused_edges", "changes", "change_note"), "str"),
-    **dict.fromkeys(("position", "evaluations", "runs", "planned_runs", "missing_runs"), "int64"),
+    **dict.fromkeys(("position", "evaluations", "runs", "planned_runs", "missing_runs", "coverage"), "int64"),
 }
 #: The columns whose values differ between the workers of a run.
 _OF_WORKER = r"train_loss$|worker$|retrained_|(own_|fresh_)?test_(?!images)|state_|\w+_leader_weight$"

@@ -46,45 +46,38 @@ from experiments.running.gpus import check_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.versions.present import present
 from experiments.shared.rates import NoRate
-from experiments.study.catalogue import default_folder, paper_studies, studies_of
+from experiments.study.catalogue import default_folder, paper_studies, study_named, with_extended
 from experiments.study.definition import Study
 from experiments.study.lookup import loading_once
 
 Runs = Sequence[Planned]
 
 
-def select_commands(only: Sequence[str] | None = None, *, paper: bool = False) -> dict[str, list[Study]]:
-    """Return the studies to train, by command. Raises ConfigError if ``only`` has an unknown name."""
-    studies = paper_studies() if paper else [study for name in registry() for study in studies_of(name) if study.in_all]
-    wanted: set[str] = set()
-    for name in only or ():
-        outputs = {study.output for study in studies_of(name)}
-        if outputs.isdisjoint(study.output for study in studies):
-            known = ", ".join(dict.fromkeys(study.name for study in studies))
-            raise ConfigError(f"--only: invalid choice: {name!r}; choose from {known}")
-        wanted |= outputs
-    commands: dict[str, list[Study]] = {}
+def select_studies(only: Sequence[str] | None = None, *, paper: bool = False) -> list[Study]:
+    """Return the studies to train, the paper's first. Raises ConfigError if ``only`` has an unknown name."""
+    studies = paper_studies()
+    if not paper:
+        studies += [study for name in registry() for study in with_extended(study_named(name)) if study.in_all]
+    known = {study.name: study for study in studies}
+    wanted = {study_named(name).name: name for name in only or ()}
+    for name in wanted.keys() - known.keys():
+        raise ConfigError(f"--only: invalid choice: {wanted[name]!r}; choose from {', '.join(known)}")
+    return [study for name, study in known.items() if not only or name in wanted]
+
+
+def plan_studies(studies: Sequence[Study], options: Namespace, folder: str) -> tuple[list[RunList], list[str]]:
+    """Return the runs of each study, and a note for each one that cannot be trained at this preset."""
+    run_lists, notes = [], []
+    selection = {"seeds": options.seeds, "link": options.link, "adapt": partial(present, folder=folder)}
     for study in studies:
-        if not only or study.output in wanted:
-            commands.setdefault(study.name, []).append(study)
-    return commands
-
-
-def plan_commands(
-    commands: Mapping[str, Sequence[Study]], options: Namespace, folder: str
-) -> tuple[dict[str, list[RunList]], list[str]]:
-    """Return the runs of each command, and a note for each command that cannot be trained at this preset."""
-    plans, notes = {}, []
-    for name, studies in commands.items():
-        if not (studies := [study for study in studies if options.preset in study.seeds]):
-            notes.append(f"{name} is left out: it has no preset {options.preset}")
+        if options.preset not in study.seeds:
+            notes.append(f"{study.name} is left out: it has no preset {options.preset}")
             continue
-        selection = {"seeds": options.seeds, "link": options.link, "adapt": partial(present, folder=folder)}
         try:
-            plans[name] = plan_command(studies, options.preset, folder, **selection)
+            run_lists += plan_command([study], options.preset, folder, **selection)
         except NoRate as error:
-            notes.append(f"{name} is left out: {error}")
-    return plans, notes
+            notes.append(f"{study.name} is left out: {error}")
+    return run_lists, notes
 
 
 def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
@@ -107,7 +100,7 @@ def summary(totals: Mapping[str, int], run_lists: Sequence[RunList], missing: Ru
     keys, lines = {config.key for _, _, config in missing}, []
     for each in run_lists:
         left = len(keys & {config.key for _, _, config in each.runs})
-        lines.append(f"  {each.name:20s} {totals[each.name] - left:5} of {totals[each.name]} runs")
+        lines.append(f"  {each.name:24s} {totals[each.name] - left:5} of {totals[each.name]} runs")
     return lines
 
 
@@ -130,10 +123,8 @@ def main(session: Session) -> None:
         check_gpus(how)
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
-    commands = select_commands(options.only, paper=options.paper)
-    plans, notes = plan_commands(commands, options, str(how.results))
-    paper = {study.output for study in paper_studies()}
-    run_lists = sorted((each for own in plans.values() for each in own), key=lambda each: each.name not in paper)
+    studies = {study.output: study for study in select_studies(options.only, paper=options.paper)}
+    run_lists, notes = plan_studies([*studies.values()], options, str(how.results))
     configs = [config for _, _, config in labelled({each.name: each.runs for each in run_lists})]
     print_heading(f"Preset {options.preset}", configs)
     print_edits(configs)
@@ -142,7 +133,6 @@ def main(session: Session) -> None:
     folders = [str(how.results)]
     if reuses_recorded_runs(options, how):
         folders.insert(0, default_folder())
-        studies = {study.output: study for own in commands.values() for study in own}
         run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
     runs = labelled({each.name: each.runs for each in run_lists})
     missing = missing_runs(RunStore(how.results), runs)
@@ -153,9 +143,10 @@ def main(session: Session) -> None:
         print_download_hint(configs, how)
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
-    last = {own[-1].name for own in plans.values()}
-    lists = [each for each in run_lists if each.name in last and (missing or each.name not in paper)]
-    train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True)
+    paper = {study.output for study in paper_studies()}
+    lists = [each for each in run_lists if missing or each.name not in paper]
+    logs = [(studies[each.name], each.preset) for each in run_lists if not each.edited_files]
+    train(session, "all", runs, how, lists=lists, logs=logs, list_if_interrupted=True, isolate=True)
 
 
 if __name__ == "__main__":

@@ -27,8 +27,7 @@ from experiments.report.terminal import to_terminal
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.shared.scales import GRAPH, PLAIN, SEEDS, Entry, method
-from experiments.study.catalogue import BUNDLED, load_study
-from experiments.study.listed_study import ListedStudy
+from experiments.study.catalogue import BUNDLED, from_configurations, load_study
 
 #: Not one of ``experiments.all``.
 APART = True
@@ -45,7 +44,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return [(label, method(base, label)) for label in COMPARED]
 
 
-STUDY = ListedStudy.from_configurations(
+STUDY = from_configurations(
     configurations,
     name="quickstart",
     seeds=SEEDS | {"smoke": SEEDS["cpu"]},

@@ -33,6 +33,13 @@ Listed = tuple[str, int, Run]
 
 #: Presets, from the one that says least about the paper; long has the paper's epochs, but few seeds.
 PRESETS = ("smoke", "cpu", "long", "mid", "paper")
+#: Up to version 0.12, the lists of the extended studies had these names. A folder that has such a list keeps its files.
+_FORMER_NAMES = {
+    former + edited: f"{name}_extended{edited}"
+    for name in "main_result final_accuracy convergence sparsity communication ablation baseline_audit".split()
+    for former in ["published" if name == "main_result" else name]
+    for edited in ("", "_edited")
+}
 
 
 def lists(root: Path | str, name: str) -> dict[str, Path]:
@@ -55,7 +62,7 @@ def names(root: Path | str) -> list[str]:
     """Return every experiment that is listed. Raises ConfigError if there is none, or if a list is damaged."""
     folder = user_path(root)
     if not folder.is_dir():
-        raise ConfigError(f"there is no results folder {root}: name one with --results, or run an experiment first")
+        raise ConfigError(f"{no_such_folder(root)}: name one with --results, or run an experiment first")
     if found := listed_names(folder):
         if damaged := [path for name in found for path in _list_files(folder, name) if _is_damaged(path)]:
             raise ConfigError(_damage_message(damaged[0]))
@@ -68,6 +75,11 @@ def names(root: Path | str) -> list[str]:
     if visible_files(folder / "checkpoints"):
         raise NoExperiments(f"no run has finished in {root}: repeat the training command to resume it")
     raise NoExperiments(f"no experiment has been run in {root}: start with {call('quickstart', results=root)}")
+
+
+def no_such_folder(root: Path | str) -> str:
+    """Begin the message about a missing results folder. The page prints PATH/TO in place of the folders around it."""
+    return f"there is no results folder {root}" + " (replace PATH/TO by where it lies)" * ("PATH/TO" in str(root))
 
 
 def listed_names(root: Path) -> list[str]:
@@ -224,7 +236,7 @@ def write_list(root: Path, name: str, preset: str, runs: Sequence[Mapping]) -> P
     """Write a list of runs, unless they are packed and listed so already, and return its file."""
     check_experiment(root, name, preset)
     path, entries = _path_to_write(root, name, preset), _stored(runs)
-    packed = path.with_name(f"{name}.{preset}.jsonl")
+    packed = packed_path(root, name, preset)
     if not path.exists() and packed.exists() and _packed_entries(root, name, preset) == entries:
         return packed
     if path.exists() and _is_damaged(path):
@@ -237,7 +249,7 @@ def write_list(root: Path, name: str, preset: str, runs: Sequence[Mapping]) -> P
 def _list_files(root: Path | str, name: str) -> list[Path]:
     """Return an experiment's lists. Of those with one preset, the last one counts."""
     folder = user_path(root) / "experiments"
-    paths = (unchanged(_lists_in, folder) or {}).get(name, [])
+    paths = (unchanged(_lists_in, folder) or {}).get(_FORMER_NAMES.get(name, name), [])
     for path in paths:
         if not permitted(path, os.R_OK):
             raise Forbidden(path)
@@ -250,18 +262,30 @@ def _lists_in(folder: Path) -> dict[str, list[Path]]:
         visible_files(folder, "*.json*"), key=lambda path: (path.suffix == ".json", -len(path.suffixes))
     ):
         if (match := LISTED.fullmatch(path.name)) and (match[2] or path.suffix == ".json") and os.path.isfile(path):
-            found.setdefault(match[1], []).append(path)
+            found.setdefault(_name_of(path), []).append(path)
     return found
 
 
+def packed_path(root: Path | str, name: str, preset: str) -> Path:
+    """Return the ``.jsonl`` file that has, or will have, the packed list of a preset."""
+    stems = [name, *(path.name.partition(".")[0] for path in _list_files(root, name))]
+    paths = [user_path(root) / "experiments" / f"{stem}.{preset}.jsonl" for stem in reversed(stems)]
+    return next(filter(os.path.exists, paths), paths[0])
+
+
 def _path_to_write(root: Path | str, name: str, preset: str) -> Path:
-    first = user_path(root) / "experiments" / f"{name}.json"
-    own, files = first.with_name(f"{name}.{preset}.json"), _list_files(root, name)
+    own, files = packed_path(root, name, preset).with_suffix(".json"), _list_files(root, name)
+    first = own.with_name(f"{own.name.partition('.')[0]}.json")
     if first in files and _preset_of(first) == preset:
         return first
     if own in files or (first in files and _preset_of(first)):
         return own
     return own if first not in files and own.with_suffix(".jsonl") in files else first
+
+
+def _name_of(path: Path) -> str:
+    stem = path.name.partition(".")[0]
+    return _FORMER_NAMES.get(stem, stem)
 
 
 def _preset_of(path: Path) -> str:
@@ -294,7 +318,7 @@ def _is_damaged(path: Path) -> bool:
 
 
 def _damage_message(path: Path) -> str:
-    command = call_for_list(path.name.partition(".")[0], _preset_of(path), results=path.parents[1])
+    command = call_for_list(_name_of(path), _preset_of(path), results=path.parents[1])
     return f"{path} is damaged: restore the original file, or rebuild it by repeating the training command, {command}"
 
 
@@ -303,7 +327,7 @@ def _entries(root: Path, path: Path) -> list[dict]:
 
     A list that was written while the packed log could not be read lacks the seeds of that log, so they are added here.
     """
-    name, preset, store = path.name.partition(".")[0], _preset_of(path), RunStore(root)
+    name, preset, store = _name_of(path), _preset_of(path), RunStore(root)
     packed = _packed_entries(root, name, preset)
     if path.suffix == ".jsonl":
         return packed
@@ -323,7 +347,7 @@ def _present_entries(root: Path, name: str, preset: str) -> list[dict]:
 
 
 def _packed_entries(root: Path, name: str, preset: str) -> list[dict]:
-    log = open_log(root / "experiments" / f"{name}.{preset}.jsonl")
+    log = open_log(packed_path(root, name, preset))
     if log is None:
         return []
     RunStore(root).warn_about_lost_records(log)

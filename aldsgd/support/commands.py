@@ -16,6 +16,8 @@ from aldsgd.support.installation import INSTALLED, folder
 
 #: The optional line in the docstring of a user's one-file study: "Topic:    Learning rates: is a larger one better?"
 TOPIC_LINE = re.compile(r"^Topic: +(.+?): (.+)$", re.MULTILINE)
+#: Ends the name of the study that --details adds to a script.
+EXTENDED = "_extended"
 
 
 @dataclass(frozen=True)
@@ -26,13 +28,21 @@ class Script:
     topic: str
     module: str
     about: str
-    listed_as: str
     tables: Sequence[str] = ()
     figures: Sequence[str] = ()
     #: False for a user's one-file study, which has no entry in the file.
     registered: bool = True
     extended: str = ""
     readme_presets: Sequence[str] = ()
+
+    @property
+    def listed_as(self) -> str:
+        return self.name + EXTENDED * bool(self.extended)
+
+    @property
+    def lists(self) -> list[str]:
+        """The names under which it stores lists of runs: that of its table, and that of its extended study."""
+        return [self.tables[0], self.name + EXTENDED] if self.extended else [self.name]
 
     @property
     def report(self) -> str:
@@ -45,7 +55,7 @@ def registry() -> dict[str, Script]:
     """Return every script by name: the registered ones, then the user's one-file studies."""
     entries_by_topic = tomllib.loads((folder() / "experiments" / "registry.toml").read_text(encoding="utf-8"))
     scripts = {
-        name: Script(name=name, topic=topic, **{"listed_as": name, **entry})
+        name: Script(name=name, topic=topic, **entry)
         for topic, entries in entries_by_topic.items()
         for name, entry in entries.items()
     }
@@ -64,12 +74,12 @@ def unregistered_studies(registered: Mapping[str, Script]) -> Iterator[Script]:
         line = TOPIC_LINE.search(source)
         topic, about = line.groups() if line else ("Others", shorten(source.partition("\n")[0].strip('"'), 60))
         figures = [f"figures.{name}"] if (folder() / "figures" / path.name).is_file() else []
-        yield Script(name, topic, module, about, listed_as=name, figures=figures, registered=False)
+        yield Script(name, topic, module, about, figures=figures, registered=False)
 
 
 def find(name: str) -> Script | None:
-    """Return the script that has this name, or whose runs are listed under it."""
-    return registry().get(name) or next((script for script in registry().values() if script.listed_as == name), None)
+    """Return the script that has this name, or that trains the table or the extended study of this name."""
+    return registry().get(name) or next((script for script in registry().values() if name in script.lists), None)
 
 
 def name_of_script(file: str | Path) -> str:
@@ -78,7 +88,7 @@ def name_of_script(file: str | Path) -> str:
     for script in registry().values():
         module_parts = tuple(script.module.split("."))
         if parts[-len(module_parts) :] == module_parts:
-            return script.listed_as
+            return script.name
     return Path(file).stem
 
 
@@ -95,8 +105,9 @@ def call(name: str, *options: object, results: Path | str = "results") -> str:
 
     That is ``python -m MODULE`` in a checkout, and ``aldsgd NAME`` where the package is installed.
     """
-    options += ("--results", results) if str(results) != "results" else ()
     script = find(name)
+    options += ("--details",) if script and name == script.name + EXTENDED else ()
+    options += ("--results", results) if str(results) != "results" else ()
     module = script.module if script else f"experiments.{name}"
     if INSTALLED.is_dir():
         words = ["aldsgd", script.name if script else name]
@@ -107,8 +118,4 @@ def call(name: str, *options: object, results: Path | str = "results") -> str:
 
 def call_for_list(name: str, preset: str = "", *, results: Path | str = "results") -> str:
     """Return the shell command that trains the runs of a stored list, and writes that list."""
-    options = ["--preset", preset] if preset else []
-    for script in registry().values():
-        if script.extended and name in (script.listed_as, script.tables[0]):
-            return call(script.name, *options, *["--details"] * (name == script.listed_as), results=results)
-    return call(name, *options, results=results)
+    return call(name, *(["--preset", preset] if preset else []), results=results)

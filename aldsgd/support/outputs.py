@@ -60,7 +60,7 @@ def is_output(path: Path) -> bool:
 def _write_unless_taken(path: Path, content: bytes) -> tuple[Path, str]:
     """Return the path that was written, and the reason if it is not ``path``."""
     # This comes first, so that an interruption leaves no file off the list. It also adopts a file with this content.
-    _add_to_list(path, content)
+    add_to_list(path, content)
     if not _may_replace(path):
         reason = "is kept, because it was edited or written by something else"
     else:
@@ -95,7 +95,7 @@ def _read_list(folder: Path) -> bytes:
     return b""
 
 
-def _add_to_list(path: Path, content: bytes) -> None:
+def add_to_list(path: Path, content: bytes) -> None:
     """Append to the list, which several processes can do at once.
 
     Another user's list may be read-only. The file then counts as the user's, which loses nothing.

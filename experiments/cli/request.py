@@ -12,7 +12,10 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.support.commands import call
+import pandas as pd
+
+from aldsgd.records.listings import no_such_folder
+from aldsgd.support.commands import EXTENDED, call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.tracking.certified import edits
@@ -28,9 +31,10 @@ from experiments.cli.run_lists import (
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.record import named_code
-from experiments.study.catalogue import default_folder, has_extended, listed_study, with_extended
+from experiments.shared.trials import Trial
+from experiments.study.catalogue import default_folder, has_extended, is_extended, with_extended
 from experiments.study.definition import Study
-from experiments.study.listed_study import ListedStudy
+from experiments.study.log import Plan
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 
@@ -102,7 +106,7 @@ class Request:
         """The presets whose tables are printed. Only ``preset`` is listed or trained."""
         if self.options.preset or self.is_changed or self.seeds or self.options.link or self.action is Action.LIST:
             return [self.preset]
-        return self.study.presets_shown_with(self.folders[self.study.output][-1], self.preset)
+        return self.study.shown_presets(self.folders[self.study.output][-1], self.preset)
 
     @cached_property
     def defaults(self) -> list[Overrides]:
@@ -144,7 +148,7 @@ class Request:
         recorded = default_folder([study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
-        if isinstance(study, ListedStudy):
+        if study.is_listed:
             is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
             return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
         lacking = lacking_runs(run_list.runs, [recorded])
@@ -157,6 +161,15 @@ class Request:
     def run_list_of(self, study: Study) -> RunList:
         return next(run_list for run_list in self.run_lists if run_list.name == study.output)
 
+    def plan(self, overrides: Overrides) -> Plan:
+        """Return the rows of the first study's table."""
+        return self.study.plan(self.preset, **self.selection(overrides))
+
+    def log(self, overrides: Overrides, further_seeds: Sequence[int] = (), *, full: bool = False) -> pd.DataFrame:
+        """Return the log of the first study."""
+        folders = self.folders[self.study.output]
+        return self.study.load_log(folders, self.preset, further_seeds, full=full, **self.selection(overrides))
+
     def load(self, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
         """Return the planned rows of the first study."""
         folders, selection = self.folders[self.study.output], self.selection(overrides)
@@ -165,7 +178,7 @@ class Request:
 
     def results_of(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
         """Return what the table of a study shows."""
-        if isinstance(study, ListedStudy):
+        if study.is_listed:
             return study.load_stored_as(self.run_list_of(study).stored_name, self.folders[study.output][0], self.preset)
         return self.load(overrides, further_seeds)
 
@@ -177,7 +190,7 @@ class Request:
         words += ["--seeds", *map(str, self.seeds)] if self.seeds else []
         words += ["--data", "DIR"] if any(config.dataset != "digits" for *_, config in self.run_lists[0].runs) else []
         words += ["--results", self.options.results] if self.options.results else []
-        return call(self.study.name, *words)
+        return call(self.study.name.removesuffix(EXTENDED) if is_extended(self.study) else self.study.name, *words)
 
     def other_flags(self) -> list[str]:
         """Return the options that select other runs, but are no settings of a study."""
@@ -204,17 +217,21 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
     study = study if options.results else studies[-1]
     folder = options.results or default_folder([study])
     adapt = partial(_adapt, options=options, folder=folder, with_edits=False)
-    results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
-    seeds = {seed for row in results.rows for seed in row.runs}
-    if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:
+    selection = {"overrides": changes.points[0], "seeds": options.seeds, "adapt": adapt}
+    preset = study.default_preset(folder, **selection)
+    log = study.load_log([folder], preset, **selection)
+    seeds = set(log.seed.tolist())
+    if not seeds or not seeds.issuperset(options.seeds or ()) or preset not in study.seeds:
         return None
-    if isinstance(study, ListedStudy) and not study.declares(results, adapt=adapt):
-        return None
-    if options.results and results.preset == "cpu":
+    if study.is_listed:  # the script may have changed since it stored its list
+        planned = study.planned_runs(preset, seeds=[min(seeds)], adapt=adapt)
+        if not {run.config.key for run in planned} <= set(log.key):
+            return None
+    if options.results and preset == "cpu":
         from experiments.study.interruption import was_interrupted  # which showing our own runs does not need
 
         return None if was_interrupted(studies, folder, options.seeds) else "cpu"
-    return results.preset
+    return preset
 
 
 def check_options(study: Study, options: Namespace, changes: Changes) -> None:
@@ -223,7 +240,7 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
     if options.out == "":
         raise ConfigError("--out is empty; name a folder, or leave it out")
     if options.show and options.results and not user_path(options.results).is_dir():
-        raise ConfigError(f"there is no results folder {options.results}; name another, or leave out --show to train")
+        raise ConfigError(f"{no_such_folder(options.results)}; name another, or leave out --show to train")
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
@@ -239,23 +256,41 @@ def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
 
     options.dataset = getattr(options, "dataset", None)
     if dataset := named_data(options):
-        if isinstance(study, ListedStudy):
+        if study.is_listed:
             raise ConfigError(f"the dataset of {study.name} is fixed, so --data must name a folder")
         options.dataset = dataset
+
+
+def _with_workers(study: Study, workers: int) -> Study:
+    """Return the same runs with another number of workers, on a ring where the graph is one of the paper's eight."""
+
+    def trials(preset: str, seed: int) -> list[Trial]:
+        before, resized = study.trials_of_seed(preset, seed), []
+        for trial in before:
+            ring = {"graph": "ring" if workers > 2 else "line"} if trial.config.graph.startswith("paper:") else {}
+            resized.append(replace(trial, config=trial.config.but(workers=workers, **ring)))
+        if len({trial.config.key for trial in resized}) < len({trial.config.key for trial in before}):
+            raise ConfigError(
+                "these runs differ in their graphs or numbers of workers, so that --workers leaves nothing to compare: "
+                f"compare methods, with {call('convergence', '--workers', str(workers))}"
+            )
+        return resized
+
+    return replace(study, trials=trials, is_listed=True)
 
 
 def read_request(study: Study, options: Namespace) -> Request:
     """Return what the options ask of a study's script."""
     if options.data:
         _take_dataset_from_data_option(study, options)
-    changes = Changes() if isinstance(study, ListedStudy) else read_changes(options)
+    changes = Changes() if study.is_listed else read_changes(options)
     if changes.typed.keys() == {"workers"} and not changes.swept and has_extended(study):
         changes = Changes()  # by itself, --workers resizes the extended study
     elif changes:
         options.workers = None
     check_options(study, options, changes)
     if options.workers:
-        study = (study if isinstance(study, ListedStudy) else listed_study(study.name)).with_workers(options.workers)
+        study = _with_workers(with_extended(study)[-1], options.workers)
     presets = (with_extended(study)[-1] if options.details else study).seeds
     usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
     names_data = bool(options.data or options.download)

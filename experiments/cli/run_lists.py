@@ -10,6 +10,7 @@ from aldsgd.records.store import RunStore
 from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
 from experiments.running.options import OWN, Execution
+from experiments.study.catalogue import is_extended
 from experiments.study.definition import Study
 from experiments.study.lookup import as_stored, find_runs, list_entries
 from experiments.study.results import Results, Row
@@ -68,7 +69,7 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
         # The paper's scripts reuse what earlier versions of paper_grid have stored.
-        if not studies[0].is_listed:
+        if not study.is_listed or is_extended(study):
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from aldsgd.plots.options import OWN_FIGURES
 from aldsgd.records.listings import lists
+from aldsgd.records.log_files import is_bundled
 from aldsgd.support.commands import find
 from aldsgd.tables.words import listed
 from experiments.cli import output
@@ -16,7 +17,7 @@ from experiments.report.missing import training_hint
 from experiments.running.configuration import Planned
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
-from experiments.study.catalogue import default_folder
+from experiments.study.catalogue import default_folder, refresh_logs, write_log
 from experiments.study.definition import Study, takes_log
 from experiments.study.overrides import flag_of
 
@@ -60,12 +61,13 @@ def _print_readme_setting(request: Request) -> None:
 
 def show_request(request: Request, *, only_tables: bool = False) -> None:
     """Print the tables of a request. Unless ``only_tables``, write their files and say how to train what they lack."""
-    if request.preset == "long" and request.options.results:
+    if request.preset == "long" and request.options.results and not is_bundled(request.own_folder):
         _list_long_runs(request)
     print()
     requests = [
         request if preset == request.preset else replace(request, preset=preset) for preset in request.shown_presets
     ]
+    _write_logs(request, requests)
     tables = [(each, each.study) for each in requests] + [(request, study) for study in request.studies[1:]]
     destination = _destination(request.options, writes=not only_tables)
     judged = next((each for each in requests if each.preset == request.study.verdict_preset), requests[-1])
@@ -84,8 +86,20 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
     output.write_pending(destination)
 
 
+def _write_logs(request: Request, shown: Sequence[Request]) -> None:
+    """Bring the logs of the user's folder up to date. That of a table with our runs in it has these too."""
+    study, folder = request.study, request.own_folder
+    folders, may_write = request.folders[study.output], request.action is Action.TRAIN or not is_bundled(folder)
+    if folders[0] != folder or not may_write or not (request.action is Action.TRAIN or request.options.results):
+        return
+    refresh_logs(folder, [] if request.is_changed else [(study, each.preset) for each in shown])
+    if folders[1:] and not request.is_changed:
+        write_log(folder, f"{study.name}.{request.preset}", lambda: replace(request, seeds=None).log({}))
+
+
 def _destination(options: Namespace, *, writes: bool) -> output.Destination:
-    folder = Path(options.out or options.results or OWN_FIGURES) if writes else None
+    results = None if options.show and options.results and is_bundled(options.results) else options.results
+    folder = Path(options.out or results or OWN_FIGURES) if writes else None
     return output.Destination(folder=folder, strict=bool(options.out), wide=options.wide, width=options.figure_width)
 
 

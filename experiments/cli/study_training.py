@@ -86,5 +86,5 @@ def _train(session: Session, request: Request) -> None:
     if len(complete_runs(extended, request.own_folder)) < len(extended):
         count = amount(len(runs) - len(extended), "run")
         print(f"The table's {count} come first. The extended study (--details) adds {len(extended)}.")
-    lists = _lists_to_store(request)
-    train(session, study.name, runs, request.execution, lists=lists, skip_absent_data=True)
+    lists, logs = _lists_to_store(request), [] if request.is_changed else [(study, request.preset)]
+    train(session, study.name, runs, request.execution, lists=lists, logs=logs, skip_absent_data=True)

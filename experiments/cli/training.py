@@ -12,6 +12,8 @@ from experiments.running import runner
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.options import Execution, launched
+from experiments.study.catalogue import refresh_logs
+from experiments.study.definition import Study
 from experiments.study.lookup import forget
 
 
@@ -22,16 +24,18 @@ def train(
     execution: Execution,
     *,
     lists: Sequence[RunList] = (),
+    logs: Sequence[tuple[Study, str]] = (),
     list_if_interrupted: bool = False,
     skip_absent_data: bool = False,
     isolate: bool = False,
 ) -> None:
-    """Train the runs that the results folder lacks, each once, and then write the lists.
+    """Train the runs that the results folder lacks, each once, and then write the lists and the logs.
 
     The other arguments are those of ``runner.train_missing``.
 
     Args:
         lists: The lists of runs to store.
+        logs: The (study, preset) whose logs the folder gets, beside those that it has. They are written in any case.
         list_if_interrupted: Also write the lists if the command ends early, provided that it completed a run.
         skip_absent_data: If only some of the datasets can be loaded, skip the runs on the others.
     """
@@ -58,6 +62,8 @@ def train(
         for run_list in lists if should_list else ():
             run_list.write(folder)
         forget()
+        if session.world is None or session.world.rank == 0:
+            refresh_logs(folder, logs)
 
 
 def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:

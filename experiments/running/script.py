@@ -6,15 +6,13 @@ This is the only module of this package that imports from ``experiments.cli``.
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from pkgutil import resolve_name
 from typing import Any
 
 from aldsgd.support.commands import find
 from experiments.cli.study_command import run_study
 from experiments.running.command import command
-from experiments.shared.scales import SEEDS
-from experiments.study.catalogue import DEFAULT_TABLE
-from experiments.study.listed_study import Configurations, ListedStudy
+from experiments.settings import SEEDS
+from experiments.study.catalogue import Configurations, from_configurations
 
 
 def script(
@@ -32,15 +30,15 @@ def script(
         doc: Its help text.
         configurations: Returns the labelled runs for a preset and a seed.
         seeds: The seeds of each preset.
-        table: Builds the table from the results, or from their folder and name. The default compares methods.
+        table: Builds the table from the log. The default compares methods.
         **defaults: Defaults of the script's options, such as ``threads=1``.
     """
     name = Path(file).stem
-    study = ListedStudy.from_configurations(
+    study = from_configurations(
         configurations,
         name=name,
         seeds=seeds,
-        table=table or resolve_name(DEFAULT_TABLE),
+        table=table,
         figures=entry.figures if (entry := find(name)) else (),
     )
     command(partial(run_study, study, doc, **defaults))

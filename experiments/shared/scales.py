@@ -1,10 +1,7 @@
 """The settings and the lists of methods that our own studies share. The presets are in ``experiments/settings.py``."""
 
-from collections.abc import Callable
 from typing import Any
 
-from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments.running.configuration import RunConfig
 from experiments.settings import CIFAR10, CIFAR100, CPU, GRAPH, LEVELS, LONG, MID, MID_SEEDS, PAPER, SEEDS, SMOKE  # noqa: F401
@@ -54,28 +51,6 @@ SMALL = {"smoke": SMOKE, "cpu": CPU_FASHION, "mid": MID_FASHION, "paper": PAPER_
 def method(base: RunConfig, label: str) -> RunConfig:
     """``base`` with the method of that label; KeyError for a label that no method has."""
     return base.but(**VARIANTS[label].changes)
-
-
-def resized(configurations: Callable[[str, int], list[Entry]], workers: int) -> Callable[[str, int], list[Entry]]:
-    """The same runs of so many workers, on a ring where the graph is one of the paper's, which have eight.
-
-    These raise ConfigError where the graphs are what is compared.
-    """
-
-    def made(preset: str, seed: int) -> list[Entry]:
-        before = configurations(preset, seed)
-        ring = {"graph": "ring" if workers > 2 else "line"}
-        found = [
-            config.but(workers=workers, **ring if config.graph.startswith("paper:") else {}) for _, config, *_ in before
-        ]
-        if len({config.key for config in found}) < len({config.key for _, config, *_ in before}):
-            raise ConfigError(
-                "these runs differ in their graphs or numbers of workers, so that --workers leaves nothing to compare: "
-                f"compare methods, with {call('convergence', '--workers', str(workers))}"
-            )
-        return [(label, config, *named) for (label, _, *named), config in zip(before, found, strict=True)]  # type: ignore[misc]
-
-    return made
 
 
 #: Condition of what ``twice`` gives, or the end of its name.

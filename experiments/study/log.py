@@ -64,9 +64,11 @@ def planned_log(
     entries: list[Entry] = []
     for trial, columns, row_runs in _shown_rows([trial for trial, _ in plan], recorded):
         for run in row_runs:
-            marks = {"borrowed": run.key not in own, "apart": run.key in apart}
+            marks: dict[str, Any] = {"borrowed": run.key not in own, "apart": run.key in apart}
+            marks |= {"label": trial.label} if full else {}
             entries.append((columns | marks | _at_last_epoch(trial, run, retrained.get(run.key)), run))
     counts = {"planned_runs": len(is_missing), "missing_runs": sum(is_missing.values())}
+    counts["coverage"] = 100 * sum(map(bool, recorded)) // max(1, len(plan))
     return _from_folders(make_log(entries, full=full, **counts | constants), folders)
 
 
@@ -130,7 +132,6 @@ def _describe(trial: Trial, block: Mapping[str, Trial]) -> dict[str, Any]:
         "edges": len(parse_set(graph, 1)[0].edges) if graph.startswith("paper:") else None,
         "comparison": comparison,
         "method": method_name(trial),
-        "label": trial.label,
         "baseline": method_name(baseline) if baseline else "",
         "original": method_name(originals[0]) if originals else "",
     }

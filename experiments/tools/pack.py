@@ -17,7 +17,15 @@ from pathlib import Path
 
 from aldsgd.records import packed
 from aldsgd.records.archive import as_folder, write_archive
-from aldsgd.records.listings import all_lists, listed_names, lists_locked, names, read_experiment, write_list
+from aldsgd.records.listings import (
+    all_lists,
+    listed_names,
+    lists_locked,
+    names,
+    packed_path,
+    read_experiment,
+    write_list,
+)
 from aldsgd.records.merging import check_other_seeds, check_same_code, joined
 from aldsgd.records.runs import Run, as_written, keep_copy, visible_files, write
 from aldsgd.records.store import RunStore, check_folder, open_log, read_run
@@ -27,6 +35,7 @@ from aldsgd.support.paths import user_path
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, Parser
 from experiments.running.outdated import check_current
+from experiments.study.catalogue import refresh_logs
 
 
 def main(session: Session) -> None:
@@ -48,6 +57,7 @@ def main(session: Session) -> None:
     if options.add:
         print(add(root, options.add))
     print("\n".join(pack(root)))
+    refresh_logs(root)
     if options.archive:
         count = write_archive(root, options.archive)
         print(f"{options.archive}: {count} files, {options.archive.stat().st_size / 1000:,.0f} kB")
@@ -95,7 +105,7 @@ def _pack(store: RunStore) -> list[str]:
     runs: dict[str, Run] = {}
     packed_lists: dict[Path, bytes] = {}
     for (name, preset), path in all_lists(store.root).items():
-        log_path = path.with_name(f"{name}.{preset}.jsonl")
+        log_path = packed_path(store.root, name, preset)
         content = path.read_bytes()
         entries, log = read_experiment(store.root, f"{name}.{preset}")["runs"], open_log(log_path)
         # The present log may be the only trace of a run that is not listed any more.
