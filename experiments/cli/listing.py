@@ -4,12 +4,13 @@ import shlex
 from collections.abc import Mapping, Sequence
 
 from aldsgd.support.errors import amount
+from aldsgd.tables.words import COEFFICIENTS, listed, symbol
 from experiments.cli.request import Request
-from experiments.report.paper.sparsity import degree_name
-from experiments.report.paper.wording import group_name
-from experiments.running.configuration import Planned
+from experiments.running.configuration import Planned, RunConfig
 from experiments.running.cost import by_seed, format_costs
-from experiments.study.results import Results
+from experiments.running.wrapping import wrapped
+from experiments.shared.trials import block_names
+from experiments.study.log import Plan
 
 
 def print_plan(request: Request) -> None:
@@ -20,7 +21,7 @@ def print_plan(request: Request) -> None:
     if not study.is_listed:
         sections = {}
         for overrides in [*changes.points, *(request.defaults[:1] if changes.swept else [])]:
-            blocks = sections_of(request.load(overrides))
+            blocks = sections_of(request.plan(overrides))
             sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
     extended = [run for run_list in others for run in run_list.runs]
@@ -29,17 +30,35 @@ def print_plan(request: Request) -> None:
     stages = by_seed([config for key, config in missing.items() if key in of_table])
     stages["extended study"] = [config for key, config in missing.items() if key not in of_table]
     costs = format_costs(stages, request.execution, measure=request.options.measure)
+    print(wrapped(describe_hyperparameters([config for *_, config in first.runs])))
     print(format_plan(title, sections, extended, set(missing), costs))
 
 
-def sections_of(results: Results) -> dict[str, list[Planned]]:
+def sections_of(plan: Plan) -> dict[str, list[Planned]]:
     """Return the runs of a table under the heading of each of its blocks."""
-    return {
-        group_name(results, rows[0], degree_name): [
-            (row.label, seed, row.config.but(seed=seed)) for row in rows for seed in row.seeds
-        ]
-        for rows in results.groups
-    }
+    names = block_names(trial for trial, _ in plan)
+    sections: dict[str, list[Planned]] = {name: [] for name in names.values()}
+    for trial, seeds in plan:
+        sections[names[trial.group]] += [(trial.label, seed, trial.config.but(seed=seed)) for seed in seeds]
+    return sections
+
+
+def describe_hyperparameters(configs: Sequence[RunConfig]) -> str:
+    """Return the sentence with the values that these runs have."""
+
+    def values(name: str) -> str:
+        distinct = dict.fromkeys(record[name] for record in records if record[name] is not None)
+        return listed(f"{value:g}" if isinstance(value, float) else value for value in distinct)
+
+    records = [config.record() | {"momentum": config.momentum, "optimizer": config.optimizer} for config in configs]
+    words = {"workers": "workers", "optimizer": "optimizer", "batch": "batch size", "lr": "learning rate"}
+    words |= {"momentum": "momentum", "weight_decay": "weight decay", "budget": "MATCHA's budget"}
+    words |= {name: symbol(name) for name in COEFFICIENTS}
+    parts = [f"{word} {values(name)}" for name, word in words.items() if any(r[name] is not None for r in records)]
+    drops = dict.fromkeys(f"{factor:g} after epoch {epoch}" for config in configs for epoch, factor in config.lr_drops)
+    return f"Hyperparameters: {'; '.join(parts)}." + (
+        f" The learning rate is multiplied by {listed(drops)}." if drops else ""
+    )
 
 
 def format_plan(

@@ -1,25 +1,28 @@
-"""The tables, files and lists of runs that a study's script prints and writes."""
+"""Print the table of a study's log, and write it with its figure."""
 
 import hashlib
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from importlib import import_module
 from pathlib import Path
 
+import pandas as pd
+
 from aldsgd.plots.widths import PAGE_WIDTH
+from aldsgd.records.listings import shown
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
-from aldsgd.support.outputs import write_beside
+from aldsgd.support.outputs import write_beside, write_output
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import width_beside
+from aldsgd.tables.run_log import to_csv
 from aldsgd.tables.setting import describe_setting
 from experiments.report.layouts import print_table, to_latex
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
-from experiments.study.results import Results
 
 MAX_SUFFIX = 90
 
@@ -42,47 +45,52 @@ class Destination:
     pending: list[Callable[[], list[Path]]] = field(default_factory=list)
 
 
-def file_stem(name: str, results: Results) -> str:
-    """Return the name of the output files. It holds the preset, changes and seeds, so that none replaces another."""
-    seeds = ["--seeds", *map(str, results.chosen_seeds)] if results.chosen_seeds else []
-    arguments = " ".join([results.changes, *seeds]).strip()
-    changes = re.sub(r"[^A-Za-z0-9.-]+", "_", arguments.replace("--", "")).strip("_")
-    if len(changes) > MAX_SUFFIX or ":" in arguments:
-        changes = f"changed_{hashlib.sha256(arguments.encode()).hexdigest()[:8]}"
-    return "_".join(filter(None, (name, results.preset, changes)))
-
-
-def write_files(study: Study, results: Results, table: Table, folder: Path, width: float = PAGE_WIDTH) -> list[Path]:
-    """Write the figures and the LaTeX table, and return their paths."""
-    from figures.catalogue import save_figures  # only here, since it loads matplotlib
-
-    stem = folder / (results.name if study.is_listed else file_stem(study.output, results))
-    texts = {".tex": to_latex(table, study.output, width_beside(width))}
-    return write_beside(stem, save_figures(study, results, stem, width), texts)
-
-
-def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
-    """Print the caption up to the setting, then the table, then the rest of the caption."""
-    if "Setting:" not in table.caption:
-        print_table(table, wide)
-        return
-    subject, described, notes = table.caption.partition(describe_setting(results.log))
-    print_table(table._replace(caption=subject + described), wide)
-    if notes:
-        print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
+def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = ()) -> str:
+    """Return NAME.PRESET, followed by the changed settings and chosen seeds, so that no output replaces another."""
+    if not isinstance(preset, str):  # temporary
+        preset, changes, seeds = preset.preset, preset.changes, preset.chosen_seeds
+    arguments = " ".join([changes, *(["--seeds", *map(str, seeds)] if seeds else [])]).strip()
+    suffix = re.sub(r"[^A-Za-z0-9.-]+", "_", arguments.replace("--", "")).strip("_")
+    if len(suffix) > MAX_SUFFIX or ":" in arguments:
+        suffix = f"changed_{hashlib.sha256(arguments.encode()).hexdigest()[:8]}"
+    return ".".join(filter(None, (name, preset, suffix)))
 
 
 @reporting()
-def show(study: Study, results: Results, destination: Destination) -> None:
-    """Print the table of results that have runs, and leave its files to ``write_pending``."""
-    try:
-        table = study.make_table(results)
-    except ImportError as error:
-        print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
+def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Sequence[int] = ()) -> None:
+    """Print the table of a log that has runs, and leave its files to ``write_pending``. ``seeds`` are chosen ones."""
+    if not isinstance(log, pd.DataFrame):  # temporary
+        print_table(study.make_table(log), destination.wide)
         return
-    print_with_notes_below(table, results, destination.wide)
+    table = study.table(log)
+    subject, setting, notes = table.caption.partition(describe_setting(log))
+    print_table(table._replace(caption=subject + setting), destination.wide)
+    if notes:
+        print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
     if destination.folder is not None and (destination.strict or not study.is_listed):
-        destination.pending.append(partial(write_files, study, results, table, destination.folder, destination.width))
+        destination.pending.append(
+            partial(_write_files, study, log, table, destination.folder, destination.width, seeds)
+        )
+
+
+def _write_files(
+    study: Study, log: pd.DataFrame, table: Table, folder: Path, width: float, seeds: Sequence[int]
+) -> list[Path]:
+    """Write the figure and the LaTeX table. Changed settings have no log in the results folder, and get one here."""
+    from figures.catalogue import save_figures  # only here, since it loads matplotlib
+
+    preset, changes = log.preset.iloc[0], log.changes.iloc[0]
+    if study.is_listed:
+        stem = folder / shown(log.attrs["folders"][0], study.output, preset)
+    else:
+        stem = folder / file_stem(study.output, preset, changes, seeds)
+    latex = to_latex(table, study.output, width_beside(width))
+    paths = write_beside(stem, save_figures(study, log, stem, width), {".tex": latex})
+    if changes:
+        paths.append(
+            write_output(folder / f"{file_stem(study.name, preset, changes, seeds)}.csv", to_csv(log).encode())
+        )
+    return paths
 
 
 @reporting()

@@ -7,13 +7,12 @@ from typing import Any
 
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
-from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
 from experiments.running.options import OWN, Execution
+from experiments.shared.trials import block_names
 from experiments.study.catalogue import is_extended
 from experiments.study.definition import Study
 from experiments.study.lookup import as_stored, find_runs, list_entries
-from experiments.study.results import Results, Row
 
 
 @dataclass(frozen=True)
@@ -64,9 +63,8 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             labels = [trial.label for trial, _ in planned]
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
         else:  # a label is unique only within its group
-            table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
-            names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
-            labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
+            names = block_names([trial for trial, _ in planned])
+            labels, conditions = [f"{trial.label} ({names[trial.group]})" for trial, _ in planned], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
         # The paper's scripts reuse what earlier versions of paper_grid have stored.
         if not study.is_listed or is_extended(study):

@@ -32,8 +32,9 @@ def announce(request: Request) -> None:
             print_heading(name, [config for *_, config in request.run_lists[0].runs])
             _print_readme_setting(request)
         elif request.action is Action.SHOW:
-            recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()
-            print_heading(f"Preset {preset}", [row.config for row in recorded.rows])
+            other = replace(request, preset=preset)
+            missing = {config.key for *_, config in other.missing_runs(other.run_lists[0])}
+            print_heading(f"Preset {preset}", [run[2] for run in other.run_lists[0].runs if run[2].key not in missing])
     print_edits(config for run_list in request.run_lists for *_, config in run_list.runs)
     if not request.with_edits:
         files = listed(replace(request, with_edits=True).edited_files)
@@ -108,8 +109,14 @@ def _show_study(request: Request, study: Study, destination: output.Destination)
         from experiments.cli.effects import show_changes
 
         show_changes(request, destination)
-    elif (results := request.results_of(study, request.changes.typed)).has_runs:
-        output.show(study, results, destination)
+    elif not takes_log(study.table):  # temporary
+        output.show(study, request.results_of(study, request.changes.typed), destination)
+    elif study.is_listed:
+        stored = replace(study, output=request.run_list_of(study).stored_name)
+        if not (log := stored.load_log(request.folders[study.output], request.preset)).empty:
+            output.show(stored, log, destination)
+    elif not (log := request.log(request.changes.typed)).empty:
+        output.show(study, log, destination, request.seeds or ())
 
 
 def _list_long_runs(request: Request) -> None:
@@ -135,10 +142,11 @@ def _print_answers(request: Request) -> None:
     if not study.verdicts or request.is_changed or preset not in study.seeds or request.preset == "smoke":
         return
     if preset == request.preset:
-        judged, notice = study.load_planned(replace(request, seeds=None).folders[study.output], preset), []
+        folders, notice = replace(request, seeds=None).folders[study.output], []
     else:
-        judged = study.load(request.options.results or default_folder([study], preset), preset)
+        folders = [request.options.results or default_folder([study], preset)]
         notice = [f"The answers below use only preset {preset}, and not preset {request.preset}."]
-    if (judged.has_runs or not notice) and (answers := _apply(study.verdicts, judged)):
+    judged = study.load_planned(folders, preset)
+    if judged.has_runs and (answers := _apply(study.verdicts, judged)):
         by_seed = _apply(study.verdicts_by_seed, judged) if request.options.details and study.verdicts_by_seed else []
         print(*(f"\n{wrapped(paragraph)}" for paragraph in (*notice, *answers, *by_seed)), sep="\n")

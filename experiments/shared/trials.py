@@ -1,8 +1,10 @@
 """One row of a paper table: a labelled run configuration and the comparison that it belongs to."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from aldsgd.graphs.paper import EXCHANGED
+from aldsgd.tables.words import capitalized, plain_name, without_folder
 from experiments.running.configuration import RunConfig
 
 AUTHORS = "as the authors compare"
@@ -52,6 +54,19 @@ class Trial:
         """Rows are compared only with rows of the same dataset, model, graph and comparison."""
         graph = self.config.graph.removesuffix(EXCHANGED)  # the same edges in another order
         return self.config.dataset, self.config.model, graph, self.comparison
+
+
+def block_names(trials: Iterable[Trial]) -> dict[tuple[str, str, str, str], str]:
+    """Return the name of each group: its comparison, after whatever else differs between the groups."""
+    parts = {}
+    for dataset, model, graph, comparison in dict.fromkeys(trial.group for trial in trials):
+        level = f"{graph.removeprefix('paper:')} %" if graph.startswith("paper:") else without_folder(graph)
+        parts[dataset, model, graph, comparison] = plain_name(dataset), plain_name(model), f"{level} graphs"
+    differing = [place for place, names in enumerate(zip(*parts.values(), strict=True)) if len(set(names)) > 1]
+    return {
+        group: ", ".join([*(own[place] for place in differing), group[-1]]) if differing else capitalized(group[-1])
+        for group, own in parts.items()
+    }
 
 
 def is_variant(config: RunConfig) -> bool:
