@@ -27,7 +27,7 @@ def _plot_workers(axes: Axes, position: int, workers: pd.DataFrame, marked: list
     means["place"] = position + np.linspace(-0.39, 0.39, len(means))
     places = workers["worker"].map(means.set_index("worker")["place"])
     bars = {"errorbar": seeds.interval, "err_style": "bars", "err_kws": {"elinewidth": 0.6}}
-    dots = {"marker": "o", "markersize": 4.5 if narrow() else 10, "linestyle": "none"}
+    dots = {"marker": "o", "markersize": 4.5 if narrow() else 10, "linestyle": "none", "zorder": 2.5}
     for is_marked, data in workers.assign(place=places).groupby(workers["worker"].isin(marked)):
         color = palette.color(position, OTHERS["color"])
         look = MARKED if is_marked else OTHERS | {"color": color, "markeredgecolor": color}

@@ -89,7 +89,7 @@ def thin_markers(axes: Axes, count: int = 5) -> None:
 
 def mark_drops(panels: Iterable[Axes], epochs: Sequence[int]) -> list[Line2D]:
     """Draw a line at each drop of the learning rate, and return its entry of the legend."""
-    label = f"learning rate drops\n(epoch{'s' * (len(epochs) > 1)} {listed(epochs or [''])})"
+    label = "learning rate drops" + (f"\n(epochs {listed(epochs)})" if len(epochs) > 1 else "")
     return [axes.axvline(epoch, linestyle=":", label=label, **REFERENCE) for axes in panels for epoch in epochs][:1]
 
 

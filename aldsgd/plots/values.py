@@ -93,4 +93,4 @@ def gain_texts(gains: pd.DataFrame) -> pd.DataFrame:
             "excludes_zero": means["mean"].abs() > means["half_width"],
         },
         index=means.index,
-    )
+    ).astype({"mean": "str", "interval": "str"})

@@ -54,7 +54,7 @@ def plot(log: pd.DataFrame, notes: str = "") -> Figure:
         (right, repeated, "against retrained D-PSGD" * (len(repeated) > 0), "x", "0.55", "0.55"),
     ):
         look = {"marker": marker, "color": color, "mec": color, "mfc": face, "ms": 4, "mew": 0.8, "linestyle": "none"}
-        sns.lineplot(data, x="value", y="line", **look, **bars, ax=axes)
+        sns.lineplot(data, x="value", y="line", **look, **bars, zorder=3, ax=axes)
         handles += [Line2D([], [], label=label, **look)] if label else []
         for line in data.loc[data["diverged"], "line"].unique():
             axes.text(0.03, line, "diverged", transform=axes.get_yaxis_transform(), color=style.ALERT, size=small())

@@ -72,7 +72,8 @@ def plot_workers(axes: Axes, workers: pd.DataFrame, marked: Sequence[int]) -> No
     # With two seeds, an interval is 13 standard errors to each side, and the workers' bars would hide the gains.
     has_bars = workers.groupby("method")["seed"].transform("nunique") > 2
     placed = workers.assign(place=panels.worker_places(workers))
-    dots = {"marker": "o", "markersize": 4.5, "linestyle": "none", "err_style": "bars", "err_kws": {"elinewidth": 0.5}}
+    dots = {"marker": "o", "markersize": 4.5, "linestyle": "none", "zorder": 3}
+    dots |= {"err_style": "bars", "err_kws": {"elinewidth": 0.5}}
     for (is_marked, bars), data in placed.groupby([workers["worker"].isin(marked), has_bars]):
         look = MARKED if is_marked else OTHERS
         sns.lineplot(data, x="place", y="value", errorbar=seeds.interval if bars else None, **dots, **look, ax=axes)

@@ -22,7 +22,7 @@ SUBJECT = (
     "algorithm, from dense graphs on the left of each panel to sparse ones on the right. AL-DSGD rotates between three "
     "graphs, unless its name says otherwise."
 )
-DODGE = 0.17  # the distance between the points of two methods, in levels
+DODGE = 0.2  # the distance between the points of two methods, in levels
 
 
 def plot(log: pd.DataFrame) -> Figure:
@@ -37,7 +37,7 @@ def plot(log: pd.DataFrame) -> Figure:
     figure, facets = panels.facets(frame)
     for axes, data in facets.items():
         methods = list(data["method"].unique())
-        dodge = min(DODGE * (len(methods) - 1), 0.75)
+        dodge = min(DODGE * (len(methods) - 1), 0.8)
         sns.pointplot(
             data,
             x="graph",

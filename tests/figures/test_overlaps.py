@@ -10,9 +10,9 @@ from matplotlib.text import Text
 from matplotlib.transforms import Bbox
 
 from aldsgd import ALDSGD
-from aldsgd.plots.source_data import source_table
+from aldsgd.logs import read_log
+from aldsgd.plots import sheets, style
 from experiments.study.catalogue import load_study
-from figures import style
 from tests.helpers.made_up_runs import write_run
 
 pytestmark = pytest.mark.long
@@ -76,12 +76,12 @@ def overlaps(figure, boxes):
     return found
 
 
-def figure_of(name, results, width):
-    return import_module(f"figures.paper.{name}").FIGURE.make(results, width)
+def figure_of(name, log, width):
+    return style.make(import_module(f"figures.paper.{name}").plot, log, width)
 
 
 def made_up(name, folder, seed, methods):
-    """Return full-size results with gains of both signs and of any size, and with unequal numbers of seeds."""
+    """Return a full-size log with gains of both signs and of any size, and with unequal numbers of seeds."""
     study, generator = load_study(name), np.random.default_rng(seed)
     selection = {"overrides": {"methods": methods}, "seeds": range(3)}
     level, spread = generator.choice([0.6, 0.9, 0.98]), generator.choice([0.003, 0.03])
@@ -90,7 +90,7 @@ def made_up(name, folder, seed, methods):
         for run_seed in range(generator.integers(1, 4)):
             accuracies = np.minimum(own + spread / 3 * generator.standard_normal(config.workers), 1)
             write_run(folder, config.but(seed=run_seed), accuracies.tolist(), generator.uniform(1e5, 1e6))
-    return study.load(folder, "paper", **selection)
+    return study.load_log([folder], "paper", **selection)
 
 
 def test_the_check_finds_each_kind_of_overlap(boxes):
@@ -111,7 +111,19 @@ def test_the_check_finds_each_kind_of_overlap(boxes):
 @pytest.mark.parametrize("preset", ["paper", "mid"])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_recorded_runs(name, preset, width, boxes):
-    assert overlaps(figure_of(name, load_study(name).load(RESULTS, preset), width), boxes) == []
+    assert overlaps(figure_of(name, read_log(RESULTS / f"{name}.{preset}.csv"), width), boxes) == []
+
+
+@pytest.mark.parametrize("width", [style.PAGE_WIDTH, COLUMN])
+@pytest.mark.parametrize("count", [2, 3, 4])
+def test_the_main_figure_with_other_numbers_of_seeds(count, width, boxes):
+    log = read_log(RESULTS / "main_result.mid.csv")
+    assert overlaps(figure_of("main_result", log[log["seed"] < count], width), boxes) == []
+
+
+def test_nine_points_in_one_column(boxes):
+    with sheets.restyled({"font.size": 9}):
+        assert overlaps(figure_of("convergence", read_log(RESULTS / "convergence.mid.csv"), 3.25), boxes) == []
 
 
 @pytest.mark.parametrize(
@@ -120,8 +132,8 @@ def test_the_recorded_runs(name, preset, width, boxes):
 )
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_variants_that_win_or_lose(name, seed, variants, width, tmp_path, boxes):
-    results = made_up(name, tmp_path, seed, [f"{__name__}:{variant}" for variant in variants])
-    figure = figure_of(name, results, width)
+    log = made_up(name, tmp_path, seed, [f"{__name__}:{variant}" for variant in variants])
+    figure = figure_of(name, log, width)
     assert overlaps(figure, boxes) == []
     if width == style.PAGE_WIDTH:
         assert min(axes.bbox.height for axes in figure.axes if axes.axison) > figure.dpi, "labels flatten a panel"
@@ -132,12 +144,19 @@ def test_the_main_figure_draws_a_variant_against_the_baseline_and_al_dsgd(gain, 
     study, overrides = load_study("main_result"), {"methods": [f"{__name__}:Soft"]}
     for (trial, _), worst in zip(study.plan("paper", overrides=overrides), (87, 93, 93 + gain), strict=False):
         write_run(tmp_path, trial.config, [(worst + worker / 10) / 100 for worker in range(8)])
-    figure = figure_of("main_result", study.load(tmp_path, "paper", overrides=overrides), style.PAGE_WIDTH)
+    figure = figure_of("main_result", study.load_log([tmp_path], "paper", overrides=overrides), style.PAGE_WIDTH)
 
     assert overlaps(figure, boxes) == []
     written = figure.axes[2].child_axes[0].get_xticklabels()[-1].get_text().split()
     assert [*map(float, written)] == pytest.approx([6 + gain, gain])
-    gains = source_table(figure).query("method == 'Soft'").dropna(subset="baseline").set_index("baseline")["value"]
-    assert gains.to_dict() == pytest.approx({"D-PSGD (baseline)": 6 + gain, "AL-DSGD": gain})
+    gains = (
+        style.SOURCES[figure]
+        .query("method.str.startswith('Soft')")
+        .dropna(subset="baseline")
+        .set_index("baseline")["value"]
+    )
+    assert gains.to_dict() == pytest.approx(
+        {"authors' D-PSGD (baseline)": 6 + gain, "AL-DSGD on authors' D-PSGD": gain}
+    )
     legend = [text.get_text() for text in figure.legends[0].get_texts()]
     assert {"baseline, 87.0 %", "AL-DSGD, 93.0 %"} <= set(legend)
