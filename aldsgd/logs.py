@@ -175,7 +175,8 @@ def t_interval(values: Sequence[float] | pd.Series | np.ndarray) -> tuple[float,
     n = len(sample)
     if n < 2 or not np.isfinite(sample).all():
         return float(sample.sum()) if n else math.nan, math.nan
-    return float(sample.mean()), float(stdtrit(n - 1, 0.975) * sample.std(ddof=1) / math.sqrt(n))
+    deviation = sample.std(ddof=1) if np.ptp(sample) else 0.0  # equal values have none, however their mean is rounded
+    return float(sample.mean()), float(stdtrit(n - 1, 0.975) * deviation / math.sqrt(n))
 
 
 def over_seeds(runs: pd.DataFrame, column: str, by: Sequence[str] = METHOD) -> pd.DataFrame:

@@ -59,7 +59,8 @@ def mean_interval(values: Sequence[float] | np.ndarray, level: float = 0.95) -> 
     n = sample.size
     if n == 1 or not np.isfinite(sample).all():
         return Interval(float(sample.sum()), math.nan, n, level)
-    return Interval(float(sample.mean()), _quantile(n - 1, level) * float(sample.std(ddof=1)) / math.sqrt(n), n, level)
+    deviation = float(sample.std(ddof=1)) if np.ptp(sample) else 0.0  # the mean of equal values may be rounded
+    return Interval(float(sample.mean()), _quantile(n - 1, level) * deviation / math.sqrt(n), n, level)
 
 
 @lru_cache(maxsize=256)

@@ -9,8 +9,7 @@ from experiments.cli.request import Request
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.cost import by_seed, format_costs
 from experiments.running.wrapping import wrapped
-from experiments.shared.trials import block_names
-from experiments.study.log import Plan
+from experiments.shared.trials import Plan, block_names
 
 
 def print_plan(request: Request) -> None:

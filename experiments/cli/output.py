@@ -69,11 +69,11 @@ def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Seque
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
     if destination.folder is not None and (destination.strict or not study.is_listed):
         destination.pending.append(
-            partial(_write_files, study, log, table, destination.folder, destination.width, seeds)
+            partial(write_files, study, log, table, destination.folder, destination.width, seeds)
         )
 
 
-def _write_files(
+def write_files(
     study: Study, log: pd.DataFrame, table: Table, folder: Path, width: float, seeds: Sequence[int]
 ) -> list[Path]:
     """Write the figure and the LaTeX table. Changed settings have no log in the results folder, and get one here."""

@@ -31,10 +31,9 @@ from experiments.cli.run_lists import (
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.record import named_code
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Plan, Trial
 from experiments.study.catalogue import default_folder, has_extended, is_extended, with_extended
 from experiments.study.definition import Study
-from experiments.study.log import Plan
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 

@@ -1,6 +1,6 @@
 """One row of a paper table: a labelled run configuration and the comparison that it belongs to."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from aldsgd.graphs.paper import EXCHANGED
@@ -54,6 +54,10 @@ class Trial:
         """Rows are compared only with rows of the same dataset, model, graph and comparison."""
         graph = self.config.graph.removesuffix(EXCHANGED)  # the same edges in another order
         return self.config.dataset, self.config.model, graph, self.comparison
+
+
+#: Each row of a table, with the seeds that are planned for it.
+Plan = Sequence[tuple[Trial, Sequence[int]]]
 
 
 def block_names(trials: Iterable[Trial]) -> dict[tuple[str, str, str, str], str]:

@@ -19,11 +19,9 @@ from aldsgd.support.paths import user_path
 from aldsgd.tables.run_log import Entry, make_log
 from aldsgd.tables.words import plain_name, without_folder
 from experiments.settings import PAPER
-from experiments.shared.trials import BASE_NAMES, Trial, base_algorithm, is_variant, is_whole_al_dsgd, method_name
+from experiments.shared.trials import BASE_NAMES, Plan, Trial, base_algorithm, is_variant, is_whole_al_dsgd, method_name
 from experiments.study.lookup import find_runs, keys_of, remembered
 
-#: Each row of a table, with the seeds that are planned for it.
-Plan = Sequence[tuple[Trial, Sequence[int]]]
 #: By so many points may a method's mean worker differ between the GPU and the CPU (docs/preregistration.md).
 DEVICE_TOLERANCE = 0.6
 _OTHER_DATA = "remove those of one copy, and train them again"
