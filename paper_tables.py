@@ -1,17 +1,17 @@
 """Print or write tables from the recorded runs. Nothing is trained, and no data set is needed.
 
 examples:
-  python paper_tables.py --paper                               the paper's six tables, as Markdown
-  python paper_tables.py --table paper_sparsity                one table
+  python paper_tables.py --paper                               the tables of our six experiments, as Markdown
+  python paper_tables.py --table sparsity                      one table
   python paper_tables.py --table main_result.mid               from preset mid instead of the default preset
   python paper_tables.py --table main_result --out main.tex    as LaTeX (needs booktabs), or as numbers with .csv
   python paper_tables.py --results my_results                  the table of every experiment that you have run
   python paper_tables.py --into README.md                      update the tables and numbers between a page's markers
   python paper_tables.py --claims                              write CLAIMS.md
 
-The paper's tables are main_result, paper_final_accuracy, paper_convergence, paper_sparsity, paper_communication and
-paper_ablation. Without "paper_", the last five names give the tables of our extended studies, which a script trains
-with --details. Any other experiment's table has the name of its script; `python -m aldsgd` lists the scripts.
+A table has the name of its script; `python -m aldsgd` lists the scripts. main_result, final_accuracy, convergence,
+sparsity, communication and ablation are our reconstruction of the paper's experiments. NAME_extended is the study that
+one of these six trains with --details.
 """
 
 import os
@@ -32,10 +32,10 @@ from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import PAGE_WIDTH
 from experiments.report import named
 from experiments.report.layouts import FORMATS, join_tables, layout
-from experiments.report.missing import warn_of_begun_studies, warn_of_incomplete_table
+from experiments.report.missing import warn_of_missing_runs
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies
+from experiments.study.catalogue import BUNDLED, folder_for, load_log, recorded_studies, study_named
 from experiments.study.lookup import loading_once
 
 #: Option -> those that it leaves nothing to do.
@@ -159,11 +159,13 @@ def check_out(out: Path) -> None:
 def main(arguments: list[str] | None = None) -> int:
     parser = Parser(description=__doc__)
     parser.add_argument("--results", type=Path, help="folder of the runs (default: results)")
-    parser.add_argument("--paper", action="store_true", default=None, help="only the paper's six tables")
+    parser.add_argument(
+        "--paper", action="store_true", default=None, help="only the tables of our six reconstructed experiments"
+    )
     parser.add_argument(
         "--table",
         help="name of an experiment, or of another table such as primary; an unknown name prints the list of tables "
-        "(default: all experiments that have runs, the paper's first)",
+        "(default: all experiments that have runs, those six first)",
     )
     parser.add_argument(
         "--format",
@@ -223,9 +225,9 @@ def main(arguments: list[str] | None = None) -> int:
             found = table_names(name, options.results, paper=options.paper)
             text = render_tables(found, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
             for each in found:
-                warn_of_incomplete_table(each, options.results)
-            if name == "all":
-                warn_of_begun_studies(recorded_studies(options.results, paper_only=options.paper), options.results)
+                own, _, preset = each.partition(".")
+                if (study := study_named(own)).seeds and own in (study.name, study.output) and not study.is_listed:
+                    warn_of_missing_runs(study, load_log(own, options.results, preset or None), options.results)
             if chosen == "csv" and len(found) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)
         if out is None:

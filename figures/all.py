@@ -22,7 +22,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import run_all
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
-from experiments.report.missing import warn_of_begun_studies
 from experiments.report.paper.full_size_curves import load_levels
 from experiments.report.worker_logs import unlisted_runs
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
@@ -118,9 +117,7 @@ def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) 
     if only:
         return [function for request in only for function in selected(results, request)]
     if paper:
-        studies = recorded_studies(results, paper_only=True)
-        warn_of_begun_studies(studies, results)
-        wanted = [study.output for study in studies]
+        wanted = [study.output for study in recorded_studies(results, paper_only=True)]
     else:
         wanted = _without_those_on_request(recorded(results))
     if not paper and (incomplete := [name for name in wanted if shares_only_some_runs(results, name)]):

@@ -13,8 +13,7 @@ import pandas as pd
 
 from aldsgd.plots import style
 from aldsgd.plots.widths import PAGE_WIDTH
-from aldsgd.records.listings import MissingRuns
-from experiments.report.missing import training_hint_for, warn_of_incomplete_table
+from experiments.report.missing import require_log, warn_of_missing_runs
 from experiments.study.catalogue import folder_for, paper_studies, study_named
 from experiments.study.definition import Study
 
@@ -39,11 +38,8 @@ def save_figures(study: Study, log: pd.DataFrame, stem: Path, width: float = PAG
 
 def _named_log(study: Study, results: Path, preset: str = "") -> tuple[pd.DataFrame, str]:
     """Return a study's log and the name of its figure. Raises MissingRuns if the folder has none of its runs."""
-    loaded = study.load(results, preset or None)
-    if (log := loaded.log).empty:
-        hint = training_hint_for(study, loaded)
-        raise MissingRuns(" ".join(f"no run of {study.output} is recorded in {results}. {hint}".split()))
-    warn_of_incomplete_table(f"{study.output}.{preset}", results)
+    log = require_log(study.output, results, preset or None)
+    warn_of_missing_runs(study, log, results)
     if log["preset"].iloc[0] != "paper" and study in paper_studies():  # a bare name would suggest the paper's network
         preset = log["preset"].iloc[0]
     return log, ".".join(filter(None, (study.output, preset)))

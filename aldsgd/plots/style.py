@@ -41,7 +41,7 @@ from aldsgd.support.outputs import write_output
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.escaping import escape_formula, printable
 from aldsgd.tables.headings import shown_label
-from aldsgd.tables.latex_tables import figure_caption
+from aldsgd.tables.latex_text import figure_caption
 
 Plot = Callable[[pd.DataFrame], Figure]
 FEW = 8  # a curve of more points has its interval shaded

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 from itertools import accumulate, groupby, takewhile
 
 from aldsgd.tables.cells import Table, holds_text, is_heading
-from aldsgd.tables.latex_text import IN_TEXT, escape_latex, figure_caption, for_print, latex_label, replace_special  # noqa: F401
+from aldsgd.tables.latex_text import IN_TEXT, escape_latex, for_print, latex_label, replace_special
 from aldsgd.tables.panels import Extent, split_columns
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
@@ -46,6 +46,8 @@ TITLE_WIDTH = 40
 LONGEST_CAPTION = 10_000.0
 #: Bold type is so many times as wide.
 BOLD = 1.15
+#: Begins the best cell of a column, which is set in bold type. No printable text has this character.
+BEST = "\a"
 #: Widths of characters at 8 pt, rounded up. Other lower-case letters and digits are 4.3 wide, and the rest is 7.
 CHARACTER_WIDTHS = {
     **dict.fromkeys(".,:;!'il[]|", 2.4),
@@ -175,6 +177,8 @@ class Panel:
 
     def _cell(self, text: str, width: int) -> str:
         """Let LaTeX wrap a wide cell. Later lines are indented, so that it is clear where a row begins."""
+        if text.startswith(BEST):
+            return rf"\textbf{{{self._cell(text[1:], width)}}}"
         if text_width(text) <= width:
             first, *below = map(self.escape, text.split("\n"))
             lines = r"\\".join([first, *below])
@@ -246,6 +250,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     in_column = page_width < ONE_COLUMN_BELOW
     table, environment = (table.for_one_column(), "table") if in_column else (table, "table*")
     titles, *rows = table.text
+    rows = [[name, *(re.sub(r"^(-?\d.*) \(best\)$", rf"{BEST}\1", cell) for cell in cells)] for name, *cells in rows]
     escape = latex if table.is_markdown else escape_latex
     width = int(page_width * POINTS_PER_INCH)
     panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)

@@ -101,11 +101,11 @@ def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column
 
 def _mark_best(lines: Sequence[Line], name: str, column: Column) -> None:
     means = pd.Series([getattr(getattr(line[name], "value", None), "mean", math.nan) for line in lines]).dropna()
-    if len(lines) > 1 and len(means):
-        line = lines[means.idxmax() if column.better == "higher" else means.idxmin()]
+    best = means.index[means == (means.max() if column.better == "higher" else means.min())]
+    for line in (lines[index] for index in best if len(best) < len(lines)):
         cell = line[name]
-        assert isinstance(cell, Estimate)
-        line[name] = replace(cell, form=lambda _: f"{cell} (best)")
+        assert isinstance(cell, Estimate) and isinstance(cell.value, Interval)
+        line[name] = column.cell(cell.value, f"{cell} (best)")
 
 
 def describe_seeds(runs: pd.DataFrame, keys: Sequence[str]) -> str:

@@ -14,6 +14,12 @@ SCALES = {
     "paper": "The network and the training schedule are those of the authors' code.",
 }
 DIGITS = "Rankings on the digits need not hold on CIFAR."
+_HYPERPARAMETERS = {
+    "lr": "learning rate",
+    "batch": "batch size",
+    "momentum": "momentum",
+    "weight_decay": "weight decay",
+}
 _EQUAL_TERMS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 _COMPARISONS = {
     "as the authors compare": "As the authors compare, by our reading of their code: the baselines stay on one graph, "
@@ -68,18 +74,24 @@ def describe_setting(log: "pd.DataFrame") -> str:
     from aldsgd import logs  # it loads pandas, which the users of ``listed`` do not need
 
     def named(column: str, form: str = "") -> str:
-        return listed([format(value, form) for value in runs[column].dropna().unique()] or ["unknown"])
+        return listed(format(value, form) for value in runs[column].dropna().unique())
 
     runs = log.drop_duplicates(logs.RUN)
     subset = f" ({named('train_images', ',')} training samples)" if runs["train_images"].notna().any() else ""
-    precision = "" if named("precision") == "float32" else f", in {named('precision')}"
-    graphs = f" on the {level_name(runs['graph'].iloc[0])} graphs" if runs["graph"].nunique() == 1 else ""
+    levels = [level_name(graph) for graph in runs["graph"].unique() if graph]
+    # A run of a user's program may not record a value, such as one learning rate for all workers.
+    known = runs.assign(batch=runs["batch"].mask(runs["batch"] == 0))[list(_HYPERPARAMETERS)].notna().all()
+    parts = [
+        f"{named('dataset')}{subset}, {named('model')}",
+        span(runs["workers"], "worker") + (f" on the {levels[0]} graphs" if len(levels) == 1 else ""),
+        span(runs["epochs"], "epoch"),
+        *(f"{name} {named(column, 'g')}" for column, name in _HYPERPARAMETERS.items() if known[column]),
+        "" if named("precision") in ("", "float32") else f"in {named('precision')}",
+    ]
     sparsest = runs[runs["graph"] == "paper:38.5"]
     is_assumed = ((runs["preset"] == "paper") & (runs["dataset"] == "CIFAR-100")).any()
     sentences = [
-        f"Setting: {named('dataset')}{subset}, {named('model')}, {span(runs['workers'], 'worker')}{graphs}, "
-        f"{span(runs['epochs'], 'epoch')}, learning rate {named('lr', 'g')}, batch size {named('batch')}, "
-        f"momentum {named('momentum', 'g')}, weight decay {named('weight_decay', 'g')}{precision}.",
+        f"Setting: {', '.join(filter(None, parts))}.",
         runs["change_note"].iloc[0],
         describe_scale(runs),
         *(text for base, text in _OTHER_WEIGHTS.items() if base in {*sparsest["algorithm"], *sparsest["core"]}),

@@ -16,11 +16,9 @@ from matplotlib.lines import Line2D
 from matplotlib.text import Text
 
 from aldsgd.plots import sheets, source_data
-from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.tables.words import listed, span
 from baselines.discovery import variant_of
-from experiments.report.missing import training_hint_for, warn_of_missing_runs
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.main_result import CONTROL
@@ -29,7 +27,6 @@ from experiments.report.paper.workers import one_worker
 from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
-from experiments.study.catalogue import load_study, paper_studies
 from experiments.study.results import Measure, Results, Row, describe_missing
 from figures import style
 from figures.style import ends, within_percent
@@ -100,23 +97,6 @@ class PaperFigure:
     def save(self, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
         with paper_sheet(results, width):
             return style.save(self._captioned(results), stem)
-
-    def draw(self, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
-        """Draw from a results folder, and return the files written. Raises MissingRuns if it has no run."""
-        study = load_study(self.study)
-        recorded = study.load(results, preset or None)
-        if not recorded.recorded_share:
-            hint = training_hint_for(study, recorded)
-            raise MissingRuns(" ".join(f"no run of {study.output} is recorded in {results}. {hint}".split()))
-        warn_of_missing_runs(study, recorded)
-        if recorded.preset != "paper" and study in paper_studies():  # a bare name would suggest the paper's network
-            preset = recorded.preset
-        return self.save(recorded, Path(out) / ".".join(filter(None, (study.output, preset))), width)
-
-    def main(self) -> int:
-        from figures.common import script
-
-        return script(f"paper.{self.study}", self.draw)
 
 
 def look_of(row: Row) -> style.Look:
