@@ -24,7 +24,7 @@ import pandas as pd
 from aldsgd.logs import final_values
 from aldsgd.tables.cells import Table, heading_row
 from experiments.cli.study_command import main
-from experiments.report.paper.ablation import ablation_answer
+from experiments.report.paper.answers import ablation_answer
 from experiments.report.paper.workers import FINAL_COLUMNS, differences, method_lines, paper_table, with_gains
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import ROTATING

@@ -8,7 +8,7 @@ every edge, each with and without leaders, and shows every worker's final accura
     python -m experiments.baseline_audit             table and figure from results/
     python -m experiments.baseline_audit --data DIR  first train what is missing
 
---list gives the running times. Only --details adds our extended study, in
+--list gives the running times. --details adds the study baseline_audit_extended, in
 experiments/studies/extended/baseline_audit.py.
 """
 
@@ -21,8 +21,8 @@ if not __package__:  # started by its path instead of with python -m
 
 from experiments.cli.study_command import main
 from experiments.report.paper.workers import workers_table
+from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import on_equal_terms
-from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS_SCHEDULE, Trial
 from experiments.study.definition import Study
 

@@ -36,7 +36,7 @@ from aldsgd.tables.cells import Cell, Table, heading_row
 from aldsgd.tables.means import Line
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import main_answers, main_verdicts_by_seed
-from experiments.report.paper.main_result import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, EVERY_EDGE
+from experiments.report.paper.full_size import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, EVERY_EDGE
 from experiments.report.paper.workers import WORKERS, differences, method_lines, paper_table, with_gains, with_workers
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import on_equal_terms

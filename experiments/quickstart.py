@@ -22,7 +22,7 @@ from aldsgd.support.commands import call
 from experiments.cli.request import Action
 from experiments.cli.study_command import run_study
 from experiments.report.columns import methods
-from experiments.report.paper.main_result import headline_table
+from experiments.report.paper.summary import main_headline_table
 from experiments.report.terminal import to_terminal
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
@@ -66,7 +66,7 @@ def print_headline() -> None:
     results = load_study("main_result").load(BUNDLED, "paper")
     if results.has_runs and find_spec("pandas"):
         print("\nThe paper's main result, from our recorded runs (not trained by this command):")
-        print(f"\n{to_terminal(headline_table(results))}\n")
+        print(f"\n{to_terminal(main_headline_table(Path(BUNDLED)))}\n")
         print(f"Next: {call('main_result', '--preset', 'paper', '--show')}")
 
 

@@ -24,8 +24,9 @@ if not __package__:  # started by its path instead of with python -m
 
 from experiments.cli.study_command import main
 from experiments.report.paper.replication import PREREGISTERED_SEEDS, replication_table
+from experiments.settings import CIFAR10
 from experiments.shared.comparisons import ROTATING
-from experiments.shared.scales import CIFAR10, OTHERWISE
+from experiments.shared.scales import OTHERWISE
 from experiments.shared.trials import EQUAL_TERMS, Trial
 from experiments.study.definition import Study
 

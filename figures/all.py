@@ -22,7 +22,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import run_all
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
-from experiments.report.paper.full_size_curves import load_levels
+from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.worker_logs import unlisted_runs
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from experiments.study.definition import Study
@@ -50,7 +50,8 @@ def recorded(results: Path) -> list[str]:
         listed = []
     # These are computed from the runs of other experiments.
     has_mid = any("mid" in lists(results, name) for name in ("paper_final_accuracy", "final_accuracy"))
-    derived = {"leader_effects": has_mid, "group_size": has_mid, "full_size_curves": bool(load_levels(results))}
+    has_baseline = any(FullSizeRuns.load(results).seeds(name) for name in ("baseline", "sparse_baseline"))
+    derived = {"leader_effects": has_mid, "group_size": has_mid, "full_size_curves": has_baseline}
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from enum import IntEnum
 
-from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
+from experiments.report.paper.full_size import AL_DSGD, BASELINE, CONTROL
 from experiments.report.paper.wording import level_of
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import Trial

@@ -3,35 +3,42 @@
 These are the tables `claim_evidence` and `gain`. The verdicts of CLAIMS.md are in ``claim_verdicts.py``.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
-from statistics import fmean
 from typing import NamedTuple
+
+import pandas as pd
 
 from aldsgd.graphs import parse_set
 from aldsgd.graphs.paper import PAPER
+from aldsgd.logs import describe_missing
 from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_by_seed, over_seeds, paired_by_seed, verdict
-from aldsgd.tables.cells import UNKNOWN, Cell, Estimate, Table, plus_minus, scaled
-from experiments.report.captions import brief, trained_on
-from experiments.report.links import first_reached, target_of
-from experiments.report.paper.equal_rates import extra_bytes
-from experiments.report.paper.main_result import ANNOUNCED
-from experiments.report.primary_comparisons import (
-    NO_DIFFERENCE,
-    NO_GAIN,
+from aldsgd.tables.cells import UNKNOWN, Cell, Table
+from aldsgd.tables.means import Line
+from experiments.report.evaluations import (
+    CONTROL,
+    DPSGD,
+    JUDGED_GAIN,
     ON_MATCHA,
     ONE,
+    RELEASED,
     THREE,
-    gain_at_equal_bytes,
-    gain_of_leaders,
+    cell_of,
+    describe_briefly,
+    has_diverged,
+    load_points,
+    minus,
+    select,
+    values,
 )
-from experiments.report.runs import REFERENCE, RELEASED, experiment
+from experiments.report.paper import batchnorm
+from experiments.report.paper.equal_rates import bytes_to_reach, dpsgd_target, extra_bytes
+from experiments.report.paper.full_size import ANNOUNCED
+from experiments.report.primary_comparisons import NO_DIFFERENCE, NO_GAIN, gain_at_equal_bytes, gain_of_leaders
 from experiments.report.statements import CONFIRMED, SECOND, UNTESTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, IN_WORDS, floor_cases, recorded_floors
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
-from experiments.shared.setups.paper import CONTROL
-from experiments.study.results import Results
 
 
 class Measure(NamedTuple):
@@ -64,6 +71,8 @@ def judge(measure: Measure, preset: str | None) -> str:
         return UNKNOWN
     if preset not in ("theory", "cpu", "mid", "paper"):
         return f"{preset}: no conclusion"
+    if has_diverged(interval):
+        return "diverged"
     if measure.counted is not None:
         word = "confirmed" if measure.counted else "refuted"
     elif interval is None:
@@ -81,32 +90,30 @@ def judge(measure: Measure, preset: str | None) -> str:
     return {"better": "confirmed", "worse": "refuted"}.get(word, word)
 
 
-def _compare(what: str, runs: Results, ours: str, theirs: str, column: str) -> Measure:
+def _compare(what: str, points: pd.DataFrame, ours: str, theirs: str, column: str) -> Measure:
     """Measure one method minus another. In place of D-PSGD, the authors' schedule is subtracted too."""
-    own = runs.select(variant=ours)
-    released = own.less(runs.select(variant=RELEASED).first, column) if theirs == REFERENCE else None
-    return Measure(what, own.less(runs.select(variant=theirs), column), released)
+    released = minus(points, ours, RELEASED, column) if theirs == DPSGD else None
+    return Measure(what, minus(points, ours, theirs, column), released)
 
 
-def _final_accuracy(root: Path, claimed: float, columns: dict[str, str]) -> Iterator[Measure]:
+def _final_accuracy(points: pd.DataFrame, claimed: float, columns: dict[str, str]) -> Iterator[Measure]:
     """Yield AL-DSGD minus D-PSGD at each choice of learning rates, or on each dataset. ``columns`` have suffixes."""
-    runs = experiment(root, "final_accuracy")
-    if runs.preset == "mid":
+    if points["preset"].eq("mid").any():
         parts = {
-            "CIFAR-10, each at its own best learning rate": runs.under(OWN_RATES),
-            "CIFAR-10, all at D-PSGD's rate": runs.under(SHARED),
+            "CIFAR-10, each at its own best learning rate": select(points, comparison=OWN_RATES),
+            "CIFAR-10, all at D-PSGD's rate": select(points, comparison=SHARED),
         }
     else:
-        parts = {"CIFAR-10": runs.select(dataset="cifar10"), "CIFAR-100": runs.select(dataset="cifar100")}
+        parts = {dataset: select(points, dataset=dataset) for dataset in ("CIFAR-10", "CIFAR-100")}
     for name, part in parts.items():
         for column, suffix in columns.items():
             for ours in (THREE, ONE):
-                measure = _compare(f"{ours}, {name}{suffix}", part, ours, REFERENCE, column)
+                measure = _compare(f"{ours}, {name}{suffix}", part, ours, DPSGD, column)
                 yield measure if name == "CIFAR-100" else measure._replace(claimed=claimed)
 
 
-def measure_sparse_gain(root: Path) -> Iterator[Measure]:
-    gains = {level: gain_of_leaders(experiment(root, "sparsity"), level) for level in PAPER}
+def measure_sparse_gain(sparsity: pd.DataFrame) -> Iterator[Measure]:
+    gains = {level: gain_of_leaders(sparsity, level) for level in PAPER}
     trained = [level for level in PAPER if gains[level]]
     dense, *sparser = trained if len(trained) > 1 else PAPER
     sparse = mean_by_seed([gains[level] for level in sparser])
@@ -137,107 +144,107 @@ def _mean_neighbours(graph: str, graphs: int) -> float:
     return 2 * len({edge for each in parse_set(graph, graphs) for edge in each.edges}) / 8
 
 
-def count_neighbours(root: Path) -> Iterator[Measure]:
+def count_neighbours(sparsity: pd.DataFrame) -> Iterator[Measure]:
     """Yield, for each recorded level, the neighbours and the bytes with one graph and with three."""
     for level in PAPER:
-        runs = experiment(root, "sparsity").select(graph=f"paper:{level}", family=ONE)
-        one, three = (runs.select(graphs=graphs).values("megabytes") for graphs in (1, 3))
-        if seeds := sorted(one.keys() & three.keys()):
+        points = select(sparsity, graph=f"paper:{level}", algorithm="aldsgd", core="dpsgd", diverged=False)
+        one, three = (pd.Series(values(select(points, graphs=count), "logical_bytes"), dtype=float) for count in (1, 3))
+        if (three / one).count():
             before, after = (_mean_neighbours(f"paper:{level}", graphs) for graphs in (1, 3))
-            extra = 100 * fmean(three[seed] / one[seed] - 1 for seed in seeds)
+            extra = 100 * (three / one - 1).mean()
             neighbours = f"a worker has {before:.2f} neighbours with one graph and {after:.2f} with three"
             shown = f"{neighbours}, and the bytes change by {extra:+z.2f} %"
-            yield Measure(f"{level} % graph", shown=shown, counted=after > before and extra < 0.5)
+            yield Measure(f"{level} % graph", shown=shown, counted=bool(after > before and extra < 0.5))
 
 
-def measure_bytes(root: Path) -> Iterator[Measure]:
-    runs = experiment(root, "communication")
-    first = runs.conditions[0] if runs else runs  # the others have another graph or more epochs
-    dpsgd, released = first.select(variant=REFERENCE), first.select(variant=RELEASED)
+def measure_bytes(communication: pd.DataFrame) -> Iterator[Measure]:
+    first = communication[communication["comparison"].ne(TWICE) & communication["graph"].ne("ring")]
+    dpsgd, released, target = select(first, variant=DPSGD), select(first, variant=RELEASED), dpsgd_target(first)
     for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order"):
-        if dpsgd and (own := first.select(variant=ours)):
-            target = target_of(runs, own.row)
-            missed = sum(first_reached(run, target) is None for run in own.row.runs.values())
-            shown = f"target not reached by {missed} of {len(own)} seeds" if missed else ""
+        if len(dpsgd) and len(own := select(first, variant=ours)):
             extra = extra_bytes(own, dpsgd, target), extra_bytes(own, released, target)
+            missed = bytes_to_reach(own, target).isna()
+            is_missed = missed.any() and not has_diverged(extra[0])
+            shown = f"target not reached by {missed.sum()} of {len(missed)} seeds" if is_missed else ""
             yield Measure(ours, *extra, higher_is_better=False, unit="% of the bytes", shown=shown)
     # Methods on MATCHA are left out: they would meet it at half its epochs, before its learning rate drops.
-    for ours in (THREE, ONE, REFERENCE, "all-reduce") if runs.under(TWICE) else ():
+    for ours in (THREE, ONE, DPSGD, "all-reduce") if communication["comparison"].eq(TWICE).any() else ():
         name = f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes"
-        yield Measure(name, gain_at_equal_bytes(runs, ours))
+        yield Measure(name, gain_at_equal_bytes(communication, ours))
 
 
-def _speed(root: Path) -> Iterator[Measure]:
-    shared, tuned = experiment(root, "final_accuracy").under(SHARED), experiment(root, "convergence")
-    sources = {", all at D-PSGD's rate": shared, ", each at its own rate": tuned} if shared else {"": tuned}
-    pairs = [(ours, theirs) for ours in (THREE, ONE) for theirs in (REFERENCE, "MATCHA")]
-    for suffix, runs in sources.items():
-        for ours, theirs in (*pairs, (ON_MATCHA, "MATCHA"), (REFERENCE, "MATCHA")) if runs else ():
-            yield _compare(f"{ours}, minus {theirs}{suffix}", runs, ours, theirs, "area")
+def _speed(shared: pd.DataFrame, tuned: pd.DataFrame) -> Iterator[Measure]:
+    sources = {", all at D-PSGD's rate": shared, ", each at its own rate": tuned} if len(shared) else {"": tuned}
+    pairs = [(ours, theirs) for ours in (THREE, ONE) for theirs in (DPSGD, "MATCHA")]
+    for suffix, points in sources.items():
+        for ours, theirs in (*pairs, (ON_MATCHA, "MATCHA"), (DPSGD, "MATCHA")) if len(points) else ():
+            yield _compare(f"{ours}, minus {theirs}{suffix}", points, ours, theirs, "area")
 
 
-def _both_bases(root: Path) -> Iterator[Measure]:
-    runs = experiment(root, "convergence")
+def _both_bases(convergence: pd.DataFrame) -> Iterator[Measure]:
     for column in ("worst", "mean"):
-        for ours, theirs in ((ONE, REFERENCE), (ON_MATCHA, "MATCHA")):
-            yield _compare(f"{ours}, minus {theirs}, {column} worker", runs, ours, theirs, column)
-
-
-#: Claim -> the experiment that gives its setting (None for the theory), its measures, and what these measure.
-_EVIDENCE: dict[str, tuple[str | None, Callable[[Path], Iterator[Measure]], str]] = {
-    "C1": (
-        "final_accuracy",
-        lambda root: _final_accuracy(root, ANNOUNCED["mean"], {"averaged": "", "mean": ", mean worker"}),
-        "the final accuracy of the averaged model and of the mean worker",
-    ),
-    "C2": (
-        "final_accuracy",
-        lambda root: _final_accuracy(root, ANNOUNCED["worst"], {"worst": ""}),
-        "the worst worker's final accuracy",
-    ),
-    "C3": ("sparsity", measure_sparse_gain, "what the leaders add to the worst worker on the same three graphs"),
-    "C4": (None, _gradient_floors, "the final squared gradient, and its limit as the learning rate goes to zero"),
-    "C5": ("sparsity", count_neighbours, "the distinct neighbours per worker, and the bytes sent"),
-    "C6": (
-        "communication",
-        measure_bytes,
-        "the extra bytes until the mean worker reaches a target, at tuned learning rates",
-    ),
-    "C7": ("final_accuracy", _speed, "the mean worker's accuracy, averaged over all evaluated epochs except the last"),
-    "C8": ("convergence", _both_bases, "the final accuracy with leaders minus that without"),
-}
-
-
-def _difference_cell(interval: Interval | None, unit: str) -> Estimate:
-    def text(found: Interval) -> str:
-        return f"{plus_minus(found, '+')} {unit}" + f" (n = {found.n})" * (found.n < MIN_PAIRS)
-
-    return Estimate(scaled(interval, 100), text, missing="-")
+        for ours, theirs in ((ONE, DPSGD), (ON_MATCHA, "MATCHA")):
+            yield _compare(f"{ours}, minus {theirs}, {column} worker", convergence, ours, theirs, column)
 
 
 def covers(measure: Measure) -> str:
     """Say whether the interval holds the announced gain. With too few seeds it would hold anything."""
-    if measure.claimed is None or measure.real is None or measure.real.n < MIN_PAIRS:
+    if measure.claimed is None or measure.real is None or measure.real.n < MIN_PAIRS or has_diverged(measure.real):
         return "-"
     return "yes" if 100 * measure.real.low <= measure.claimed <= 100 * measure.real.high else "no"
 
 
-def _describe_setting(root: Path, name: str | None) -> tuple[str | None, str]:
-    """Return the preset of an experiment, and what was trained."""
-    if name is None:
-        return "theory", "8 workers, three synthetic problems"
-    if not (runs := experiment(root, name)):
-        return None, UNKNOWN
-    share = f"; {len(runs)} of {len(runs) + runs.num_missing} runs are complete" if runs.num_missing else ""
-    return runs.preset, f"{brief(runs.by_label.values())}{share}"
+def _evidence(root: Path) -> dict[str, tuple[str, pd.DataFrame | None, Iterator[Measure]]]:
+    """Return claim -> what is measured, the runs that give its setting (None for the theory), and the measures."""
+    studies = ("final_accuracy", "sparsity", "communication", "convergence")
+    final, sparsity, communication, convergence = (load_points(root, f"{study}_extended") for study in studies)
+    convergence = convergence[convergence["comparison"] != batchnorm.COMPARISON]
+    return {
+        "C1": (
+            "the final accuracy of the averaged model and of the mean worker",
+            final,
+            _final_accuracy(final, ANNOUNCED["mean"], {"averaged": "", "mean": ", mean worker"}),
+        ),
+        "C2": ("the worst worker's final accuracy", final, _final_accuracy(final, ANNOUNCED["worst"], {"worst": ""})),
+        "C3": (
+            "what the leaders add to the worst worker on the same three graphs",
+            sparsity,
+            measure_sparse_gain(sparsity),
+        ),
+        "C4": (
+            "the final squared gradient, and its limit as the learning rate goes to zero",
+            None,
+            _gradient_floors(root),
+        ),
+        "C5": ("the distinct neighbours per worker, and the bytes sent", sparsity, count_neighbours(sparsity)),
+        "C6": (
+            "the extra bytes until the mean worker reaches a target, at tuned learning rates",
+            communication,
+            measure_bytes(communication),
+        ),
+        "C7": (
+            "the mean worker's accuracy, averaged over all evaluated epochs except the last",
+            final,
+            _speed(select(final, comparison=SHARED), convergence),
+        ),
+        "C8": ("the final accuracy with leaders minus that without", convergence, _both_bases(convergence)),
+    }
+
+
+def _difference_cell(interval: Interval | None, unit: str) -> Cell:
+    return cell_of(interval, unit=f"{unit} (n = {interval.n})" if interval and interval.n < MIN_PAIRS else unit)
 
 
 def evidence_table(root: Path) -> Table:
     """Return every measure of every claim."""
     lines, definitions = [], []
-    for claim, (name, measures, subject) in _EVIDENCE.items():
-        preset, setting = _describe_setting(root, name)
-        definitions.append(f"{claim} measures {subject} ({setting}).")
+    for claim, (subject, points, measures) in _evidence(root).items():
+        preset, setting, missing = None, UNKNOWN, ""
+        if points is None:
+            preset, setting = "theory", "8 workers, three synthetic problems"
+        elif len(points):
+            preset, setting, missing = points["preset"].iloc[0], describe_briefly(points), describe_missing(points)
+        definitions.append(f"{claim} measures {subject} ({setting}). {missing}".rstrip())
         lines += [
             {
                 "measured": f"{claim}: {measure.what}",
@@ -246,7 +253,7 @@ def evidence_table(root: Path) -> Table:
                 "verdict": judge(measure, preset),
                 "against the authors' schedule": _difference_cell(measure.released, measure.unit),
             }
-            for measure in measures(root)
+            for measure in measures
         ]
     caption = (
         "Differences to standard D-PSGD, or to the method named, paired by seed, with 95 % intervals and no correction "
@@ -258,21 +265,18 @@ def evidence_table(root: Path) -> Table:
 
 def gain_table(root: Path) -> Table:
     """Return the small ResNet's gains over standard D-PSGD after 200 and 20 epochs, below the announced ones."""
-    tuned, long = experiment(root, "final_accuracy").under(OWN_RATES), experiment(root, "final_accuracy.long")
-    head, apart = "gain over plain gossip (points)", "AL-DSGD on three graphs, plain gossip on one"
+    tuned = select(load_points(root, "final_accuracy_extended"), comparison=OWN_RATES)
+    long = load_points(root, "final_accuracy_extended", "long")
+    head, apart = "AL-DSGD minus D-PSGD (points)", "AL-DSGD on three graphs, D-PSGD on one"
     announced = {"worst worker": f"+{ANNOUNCED['worst']}", "averaged model": f"+{ANNOUNCED['mean']}"}
-    lines: list[dict[str, Cell | str]] = [{head: "published", "epochs": "", "seeds": "", **announced}]
-    unit = tuned.unit
-    comparisons = (apart, long, REFERENCE), (apart, tuned, REFERENCE), ("both on the same three graphs", tuned, CONTROL)
-    for name, runs, baseline in comparisons:
-        ours, theirs = runs.select(variant=THREE), runs.select(variant=baseline)
-        if worst := ours.less(theirs, "worst"):
-            gains = {"worst worker": unit.gain(worst), "averaged model": unit.gain(ours.less(theirs, "averaged"))}
-            lines.append({head: name, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n), **gains})
-    setting = f"{trained_on(tuned)}. Over 20 epochs, each method has its tuned learning rate" if tuned else UNKNOWN
-    shown = {
-        head: "AL-DSGD minus D-PSGD (points)",
-        "published": "reported by the authors (worst worker; output model)",
-        apart: "AL-DSGD on three graphs, D-PSGD on one",
-    }
-    return Table.of(setting + "; over 200 epochs, both have D-PSGD's" * bool(long) + ".", lines, shown=shown)
+    reported = "reported by the authors (worst worker; output model)"
+    lines: list[Line] = [{head: reported, "epochs": "", "seeds": "", **announced}]
+    comparisons = (apart, long, DPSGD), (apart, tuned, DPSGD), ("both on the same three graphs", tuned, CONTROL)
+    for name, points, baseline in comparisons:
+        if worst := minus(points, THREE, baseline, "worst"):
+            gains = {"worst worker": worst, "averaged model": minus(points, THREE, baseline, "averaged")}
+            few = f"(n = {worst.n})" * (worst.n < MIN_PAIRS)
+            cells = {heading: cell_of(gain, JUDGED_GAIN, few) for heading, gain in gains.items()}
+            lines.append({head: name, "epochs": Cell(int(points["epochs"].max())), "seeds": Cell(worst.n), **cells})
+    setting = "CIFAR-10, small ResNet, 8 workers. Over 20 epochs, each method has its tuned learning rate"
+    return Table.of(f"{setting}; over 200 epochs, both have D-PSGD's." if lines[1:] else f"{UNKNOWN}.", lines)

@@ -6,10 +6,13 @@ below LEVEL. Beside each stands what all-reduce gains over the same reference in
 """
 
 from collections.abc import Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
+import numpy as np
+import pandas as pd
+
+from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import (
     LEVEL,
     MIN_PAIRS,
@@ -21,20 +24,26 @@ from aldsgd.support.statistics import (
     position,
     verdict,
 )
-from aldsgd.tables.cells import Cell, Table, points
-from aldsgd.tables.curves import curve
-from experiments.report.links import where_first_ends
-from experiments.report.runs import Experiment, experiment
+from aldsgd.tables.cells import Cell, Table
+from experiments.report.evaluations import (
+    ON_MATCHA,
+    ONE,
+    THREE,
+    cell_of,
+    has_diverged,
+    load_points,
+    minus,
+    select,
+    values,
+)
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
-from experiments.study.results import Results, Row
 
-ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
 #: A difference of gains that is better because a loss is smaller.
 NO_GAIN = "smaller loss, no gain found"
 NO_DIFFERENCE = "no difference found"
-#: Name of an experiment -> its runs.
-Source = Mapping[str, Results]
+#: Name of an experiment -> its evaluations.
+Source = Mapping[str, pd.DataFrame]
 #: The experiments that were first run at the learning rates of half the epochs, and those that were run once.
 FIRST_AT_HALF, ONCE = ("final_accuracy", "convergence", "sparsity"), ("communication", "momentum")
 #: Comparison -> the claim that it tests, and what it measures.
@@ -72,42 +81,39 @@ class Decision(NamedTuple):
     word: str
 
 
-def _subtract(runs: Results, ours: str, theirs: str, measure: str) -> Interval | None:
-    return runs.select(variant=ours).less(runs.select(variant=theirs), measure)
+def gain_of_leaders(sparsity: pd.DataFrame, level: str) -> dict[int, float]:
+    """Return seed -> the worst worker of AL-DSGD on three graphs of a level, minus that of D-PSGD on the same."""
+    points = select(sparsity, graph=f"paper:{level}", graphs=3)
+    ours = values(select(points, algorithm="aldsgd", core="dpsgd"), "worst")
+    theirs = values(select(points, algorithm="dpsgd"), "worst")
+    return {seed: ours[seed] - theirs[seed] for seed in ours.keys() & theirs.keys()}
 
 
-def gain_of_leaders(sparsity: Results, level: str) -> dict[int, float]:
-    """seed -> the worst worker of AL-DSGD on three graphs of a level, less that of D-PSGD on the same."""
-    cell = sparsity.select(graph=f"paper:{level}", graphs=3)
-    return cell.select(family=ONE).minus(cell.select(family="D-PSGD"), "worst")
+def gain_at_equal_bytes(communication: pd.DataFrame, ours: str) -> Interval | None:
+    """Return the mean worker of a method minus that of MATCHA, which sends half the bytes, at twice the epochs.
 
-
-def gain_at_equal_bytes(communication: Results, ours: str) -> Interval | None:
-    """Return the mean worker of a method minus that of MATCHA, which sends half the bytes, at twice the epochs."""
-    matcha = communication.under(TWICE).select(variant="MATCHA")
-    own = communication.under(OWN_RATES).select(variant=ours)
-    return paired_by_seed(*where_first_ends(own, matcha, lambda run: curve(run, f"mean_{run.metrics[0]}", "bytes")))
+    The two runs of a seed are compared where the one that sends less ends, on the line between two evaluations.
+    """
+    curves = select(communication, on_curve=True)
+    pair = select(curves, comparison=OWN_RATES, variant=ours), select(curves, comparison=TWICE, variant="MATCHA")
+    gains = {}
+    for seed in set(pair[0]["seed"]) & set(pair[1]["seed"]):
+        runs = [select(points, seed=seed)[["logical_bytes", "mean"]].to_numpy(float).T for points in pair]
+        end = min(sent[-1] for sent, _ in runs)
+        own, matcha = (np.interp(end, sent, accuracy, left=np.nan) for sent, accuracy in runs)
+        gains[seed] = own - matcha
+    return over_seeds(gains)
 
 
 def gain_at_one_rate(source: Source) -> Interval | None:
     """Return P7 with both methods at D-PSGD's learning rate, since a single seed chose their own ones."""
-    return _subtract(source["final_accuracy"].under(SHARED), THREE, "D-PSGD", "area")
-
-
-def with_last_tests(source: Source) -> Source:
-    """The same runs, whose curves end with the last test, as when the comparisons were named; it is on other images."""
-
-    def whole_curves(row: Row) -> Row:
-        runs = {seed: replace(run, config=run.config | {"interim_images": None}) for seed, run in row.runs.items()}
-        return replace(row, runs=runs)
-
-    return {name: results.with_rows(map(whole_curves, results.rows)) for name, results in source.items()}
+    return minus(select(source["final_accuracy"], comparison=SHARED), THREE, "D-PSGD", "area")
 
 
 def needed(root: Path) -> Source:
-    """The experiments that the comparisons need; those of another preset than mid count as not run."""
-    found = {name: experiment(root, name) for name in (*FIRST_AT_HALF, *ONCE)}
-    return {name: runs if runs.preset == "mid" else runs.with_rows([]) for name, runs in found.items()}
+    """Return the evaluations that the comparisons need. Only preset mid counts."""
+    studies = {name: name if name == "momentum" else f"{name}_extended" for name in (*FIRST_AT_HALF, *ONCE)}
+    return {name: load_points(root, study, "mid") for name, study in studies.items()}
 
 
 def word(
@@ -120,6 +126,8 @@ def word(
     """
     if difference is None:
         return "not measured"
+    if has_diverged(difference):
+        return "diverged"
     if p is None:
         return f"open: {difference.n} of {MIN_PAIRS} seeds"
     said = {"above": "better", "below": "worse"}.get(position(difference, p=p), NO_DIFFERENCE)
@@ -133,7 +141,7 @@ def word(
 def decisions(source: Source) -> dict[str, Decision]:
     """Return the result of each comparison, corrected over all eight."""
     differences = {
-        name: _subtract(source[study].under(OWN_RATES), ours, theirs, measure)
+        name: minus(select(source[study], comparison=OWN_RATES), ours, theirs, measure)
         for name, (study, ours, theirs, measure) in _METHOD_PAIRS.items()
     }
     sparse, dense = (gain_of_leaders(source["sparsity"], level) for level in ("38.5", "100"))
@@ -151,9 +159,10 @@ def decisions(source: Source) -> dict[str, Decision]:
 def primary(root: Path) -> Table:
     """Return a row for each comparison."""
     source, rows = needed(root), []
-    current, with_last = decisions(source), decisions(with_last_tests(source))
+    # When the comparisons were named, a curve included the last evaluation, which uses other images.
+    current, with_last = decisions(source), decisions({name: source[name].assign(on_curve=True) for name in source})
     all_reduce = {
-        name: _subtract(source[study].under(OWN_RATES), "all-reduce", theirs, measure)
+        name: minus(select(source[study], comparison=OWN_RATES), "all-reduce", theirs, measure)
         for name, (study, _, theirs, measure) in _METHOD_PAIRS.items()
     }
     for name, (claim, text) in PRIMARY.items():
@@ -163,17 +172,18 @@ def primary(root: Path) -> Table:
         claimed, mixed = _CLAIMED.get(name), all_reduce.get(name)
         is_unseen = bool(claimed and mixed and mixed.high < claimed)
         older = word(then, p_then) + "; the claim could not have been seen" * is_unseen
+        has_p = p is not None and not has_diverged(difference)
         rows.append(
             {
                 "comparison": f"{name} ({claim}): {text}",
                 "seeds": Cell(difference.n if difference else 0),
-                "difference (points)": points(difference),
+                "difference (points)": cell_of(difference),
                 "claimed": Cell(claimed, lambda v: f"+{100 * v:.1f}"),
-                "all-reduce": points(mixed),
-                "p": Cell(None if p is None else p_value(difference), "{:.3g}".format),
-                "Holm's p": Cell(p, "{:.3g}".format),
+                "all-reduce": cell_of(mixed),
+                "p": Cell(p_value(difference) if has_p else None, "{:.3g}".format),
+                "Holm's p": Cell(p if has_p else None, "{:.3g}".format),
                 "verdict": said,
-                "by the rule before the runs": older if then == difference else f"{older} ({points(then)})",
+                "verdict by the pre-registered rule": older if then == difference else f"{older} ({cell_of(then)})",
             }
         )
     caption = (
@@ -183,19 +193,21 @@ def primary(root: Path) -> Table:
         "all-reduce over the same reference. "
         "docs/preregistration.md lists what was changed after the results were known."
     )
-    return Table.of(caption, rows, {"difference": "difference (points)", "corrected p": "Holm's p"})
+    return Table.of(caption, rows)
 
 
 def then_and_now(root: Path) -> Table:
     """The comparisons that were first made at the rates of half the epochs, so and as they stand now."""
-    first, now = Experiment(root, "half_rates"), needed(root)
+    first, now = load_points(root, "half_rates"), needed(root)
+    if first.empty:
+        raise MissingRuns("this table needs the runs of half_rates")
     then, told = decisions({**now, **dict.fromkeys(FIRST_AT_HALF, first)}), decisions(now)
     rows = [
         {
             "comparison": f"{name}: {text}",
-            "at rates of half the epochs": points(then[name].difference),
-            "verdict then": then[name].word,
-            "as they stand": points(told[name].difference),
+            "tuned on half the epochs": cell_of(then[name].difference),
+            "its verdict": then[name].word,
+            "tuned on all epochs": cell_of(told[name].difference),
             "verdict": told[name].word,
         }
         for name, (_, text) in PRIMARY.items()
@@ -207,9 +219,4 @@ def then_and_now(root: Path) -> Table:
         "accuracy, paired by seed, with 95 % intervals. Holm's correction covers all eight comparisons, including "
         "the two that were run only once and are not shown."
     )
-    shown = {
-        "at rates of half the epochs": "tuned on half the epochs",
-        "verdict then": "its verdict",
-        "as they stand": "tuned on all epochs",
-    }
-    return Table.of(caption, rows, shown=shown)
+    return Table.of(caption, rows)

@@ -24,7 +24,7 @@ from aldsgd.theory.rounding import round_down
 from aldsgd.theory.windows import WindowSearch
 from experiments.report.captions import PRESETS
 from experiments.report.paper.connectivity import schedule_of
-from experiments.report.paper.main_seeds import CONFIGS
+from experiments.report.paper.full_size import TRIALS
 from experiments.report.statements import (
     CONFIRMED,
     LEARNING_RATES,
@@ -249,7 +249,7 @@ def constants(root: Path) -> Table:
 
 def best_window(_root: Path) -> str:
     """Return the window of the authors' schedule on two graphs that allows the largest learning rate."""
-    windows, _ = WindowSearch(schedule_of(CONFIGS["control"])).useful(0.0)
+    windows, _ = WindowSearch(schedule_of(TRIALS["control"].config)).useful(0.0)
     tau, q = max(windows, key=lambda window: largest_window_step(1.0, *window))
     return f"τ = {tau} and q = {number(q)} allow ηL ≤ {round_down(largest_window_step(1.0, tau, q)):g}"
 

@@ -19,8 +19,7 @@ from aldsgd.tables.escaping import printable
 from aldsgd.tables.layouts import numbered_title
 from experiments.report.claim_verdicts import finding
 from experiments.report.layouts import join_tables
-from experiments.report.paper.full_size import FullSizeRuns
-from experiments.report.paper.main_result import ANNOUNCED
+from experiments.report.paper.full_size import ANNOUNCED, FullSizeRuns
 from experiments.report.paper.wording import signed
 from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study
@@ -54,7 +53,7 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         folder=printable(results.resolve().name),
         sections=sections,
         runs=runs,
-        finding=finding(runs) if runs else "",
+        finding=finding(results) if runs else "",
         limitations=_read_limitations() if runs else "",
         controls=explorer.controls(),
         states=list(explorer.states(results)) if runs else [],

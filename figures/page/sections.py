@@ -23,7 +23,7 @@ from experiments.report.claim_verdicts import QUESTIONS, Question
 from experiments.report.layouts import to_latex
 from experiments.report.paper import wording
 from experiments.report.paper.effect import effect_name, effect_table, values_text
-from experiments.report.paper.full_size_curves import curves_table, describe_missing_curves, load_levels
+from experiments.report.paper.full_size_curves import curves_table, describe_missing_curves
 from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
@@ -231,7 +231,7 @@ class Writer:
         if wanted := question.evidence:
             curves = curves_table(self.results)
             rows = curves.rows[["method", "graphs", *wanted.columns]]
-            caption = f"{wanted.caption} {describe_missing_curves(load_levels(self.results))}".strip()
+            caption = f"{wanted.caption} {describe_missing_curves(self.results)}".strip()
             table = curves._replace(rows=rows, title=wanted.title, caption=caption)
             evidence.append(self._part(wanted.name, table, call("tables", "--table", "full_size_curves"), []))
         return Section(question.text, parts, str(question.answer(self.results)), evidence=evidence)

@@ -1,17 +1,13 @@
 """Accuracy of the runs with the paper's network against epochs and bytes."""
 
 import pandas as pd
-from matplotlib.artist import Artist
+import seaborn as sns
 from matplotlib.figure import Figure
 
-from aldsgd.plots import source_data
-from experiments.report.paper import wording
-from experiments.report.paper.communication import target_accuracy
-from experiments.report.paper.convergence import mean_accuracy
-from experiments.report.paper.full_size_curves import Levels, describe_levels, require_levels
-from figures import style
+from aldsgd.logs import describe_diverged
+from aldsgd.plots import palette, panels, seeds, style
+from experiments.report.paper.full_size_curves import describe_curves, shown_curves
 from figures.common import figure
-from figures.paper.common import ACCURACY, REFERENCE, finish_panels, lag_note, line_style, record_curve
 
 SUBJECT = (
     "The mean test accuracy of 8 workers, averaged over the seeds, against epochs (top) and against the bytes that "
@@ -21,28 +17,23 @@ SUBJECT = (
 )
 
 
-@figure("full_size_curves", lambda results, _: require_levels(results))
-def draw(levels: Levels) -> Figure:
-    drawing, panels = style.grid(2, len(levels), 5.0, 2.0, across=len(levels), sharex="row", sharey="all")
-    handles: dict[str, Artist] = {}
-    for (by_epoch, by_bytes), (level, rows) in zip(panels.T, levels.items(), strict=True):
-        target = 100 * target_accuracy(rows[0])
-        for axes, column, unit in ((by_epoch, "epoch", 1), (by_bytes, "logical_bytes", 1e9)):
-            for index, row in enumerate(rows):
-                curves = [run.curve[["epoch", "logical_bytes", "mean_accuracy"]] for run in row.runs.values()]
-                curve = pd.concat(curves).groupby("epoch", as_index=False).mean()
-                look = line_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
-                (line,) = axes.plot(
-                    curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=wording.name_of(row)
-                )
-                handles[row.label] = line
-                epochs = curve["epoch"].tolist()
-                record_curve(axes, row, mean_accuracy, epochs, scale=100, quantity=ACCURACY, worker="mean", level=level)
-            target_line = axes.axhline(target, label="target", **REFERENCE)
-            source_data.record(axes, [{"quantity": "target accuracy (%)", "value": target}])
-            axes.set(title=f"{level} graphs, target {target:.1f} %", ylabel=f"mean {ACCURACY}")
+@figure("full_size_curves", lambda results, _: shown_curves(results))
+def draw(points: pd.DataFrame) -> Figure:
+    curve = ["level", "method", "epoch"]
+    frame = points[[*curve, "seed"]].assign(value=100 * points["mean"], gigabytes_sent=points["logical_bytes"] / 1e9)
+    drawn = seeds.complete(frame, curve).groupby(curve, as_index=False, sort=False).mean()
+    targets, looks = 100 * points.groupby("level", sort=False)["target"].first(), palette.looks(points)
+    drawing, grid = style.grid(2, len(targets), 5.0, 2.0, across=len(targets), sharex="row", sharey="all")
+    for (by_epoch, by_bytes), (level, target) in zip(grid.T, targets.items(), strict=True):
+        for axes, x in ((by_epoch, "epoch"), (by_bytes, "gigabytes_sent")):
+            sns.lineplot(drawn[drawn["level"] == level], x=x, y="value", **palette.semantics(looks), ax=axes)
+            panels.thin_markers(axes)
+            target_line = axes.axhline(target, label="target", color="0.2", linewidth=0.7, zorder=1)
+            title = f"{level} graphs" + f", target {target:.1f} %" * pd.notna(target)
+            axes.set(title=title, ylabel="mean test accuracy (%)")
         style.epoch_axis(by_epoch)
         by_bytes.set(xlabel="sent (GB)", xscale="log")
-    style.key(drawing, [*handles.values(), target_line], columns=4, handlelength=3)
-    style.caption(drawing, f"{SUBJECT} {lag_note(rows[0].config)} {describe_levels(levels)}")
-    return finish_panels(drawing)
+    style.key(drawing, [*seeds.handles(looks, points), target_line], handlelength=3)
+    style.letter_panels(drawing)
+    notes = panels.explain_lag(points), describe_curves(points), describe_diverged(points)
+    return style.describe(drawing, frame, SUBJECT, *notes)

@@ -3,19 +3,18 @@
 from collections.abc import Sequence
 from itertools import groupby
 
+import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from aldsgd.plots import source_data
+from aldsgd.plots import style
+from aldsgd.plots.sheets import small
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import MIN_PAIRS, verdict
-from experiments.report.paper import wording
 from experiments.report.paper.leader_effects import Effect, find_effects
-from figures import style
 from figures.common import figure
-from figures.paper.common import GAIN
-from figures.style import ends
 
 #: Verdict -> its legend entry, colour and marker.
 LOOKS = {
@@ -35,22 +34,15 @@ CAPTION = (
 
 
 def plot_effect(axes: Axes, effect: Effect, position: int) -> None:
-    _, colour, marker = LOOKS[verdict(effect.interval) or ""]
-    mean, half_width = ends([effect.interval])
+    if effect.diverged:
+        axes.text(0, position, " diverged", va="center", color=style.ALERT, size=small())
+        return
+    _, colour, marker = LOOKS[verdict(effect.interval)]
+    mean, half_width = 100 * np.nan_to_num([effect.interval.mean, effect.interval.half_width])
     face = colour if effect.same_learning_rate else "white"
     axes.errorbar(
-        mean, [position], xerr=half_width, color=colour, marker=marker, markersize=4, mfc=face, mec=colour, elinewidth=1
+        mean, position, xerr=half_width, color=colour, marker=marker, ms=4, mfc=face, mec=colour, elinewidth=1
     )
-    described = {
-        "quantity": GAIN,
-        "dataset": wording.dataset_of(effect.config),
-        "comparison": effect.setting,
-        "method": f"AL-DSGD on {effect.label}",
-        "graphs": wording.graphs_of(effect.config),
-        "epoch": effect.config.epochs,
-        "worker": "worst",
-    }
-    source_data.record(axes, [described | {"seed": seed, "value": 100 * gain} for seed, gain in effect.gains.items()])
 
 
 def plot_panel(axes: Axes, effects: Sequence[Effect]) -> None:
@@ -61,7 +53,7 @@ def plot_panel(axes: Axes, effects: Sequence[Effect]) -> None:
         for effect in own:
             plot_effect(axes, effect, len(labels))
             labels.append(f"{effect.label} ({len(effect.gains)})")
-    axes.set_yticks(range(len(labels)), labels, fontsize=style.small())
+    axes.set_yticks(range(len(labels)), labels, fontsize=small())
     for position in headings:
         axes.get_yticklabels()[position].set_fontweight("bold")
     axes.tick_params(axis="y", length=0)
@@ -84,9 +76,13 @@ def draw(effects: Sequence[Effect]) -> Figure:
     limits = [limit for axes in grid.flat for limit in axes.get_xlim()]
     for axes in grid.flat:  # not a shared axis, because each of the tall panels needs its own tick labels
         axes.set_xlim(min(limits), max(limits))
-    source_data.letter_panels(drawing)
+    style.letter_panels(drawing)
     style.key(
         drawing, [Line2D([], [], label=name, color=colour, marker=marker) for name, colour, marker in LOOKS.values()]
     )
-    style.caption(drawing, CAPTION)
-    return drawing
+    gains = pd.DataFrame(
+        {"comparison": effect.setting, "method": f"AL-DSGD on {effect.label}", "seed": seed, "value": 100 * gain}
+        for effect in effects
+        for seed, gain in effect.gains.items()
+    )
+    return style.describe(drawing, gains, CAPTION)

@@ -4,9 +4,9 @@ from functools import cache
 from typing import TYPE_CHECKING
 
 from experiments.report.paper.full_size import fitted_accuracy
-from experiments.report.paper.wording import base_algorithm
 from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
+from experiments.shared.trials import base_algorithm
 
 if TYPE_CHECKING:
     from aldsgd.theory.setting import Setting

@@ -5,58 +5,45 @@ retrained runs are kept in the subfolder ``retrained``, and are paired with the 
 """
 
 from pathlib import Path
-from typing import NamedTuple
 
-from aldsgd.records.runs import Run
+import pandas as pd
+
+from aldsgd.logs import final_values
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
-from aldsgd.support.statistics import mean_interval, paired_interval
 from aldsgd.tables.cells import Cell, Table
-from experiments.report.paper import wording
+from aldsgd.tables.means import GAIN, Column, Line, table_of_lines
+from aldsgd.tables.run_log import make_log
 
 
-class Pair(NamedTuple):
-    """Two runs with the same configuration and seed, one for each engine."""
-
-    plain: Run
-    fused: Run
-
-
-def find_pairs(root: Path) -> list[Pair]:
-    """Return the runs that were trained with plain PyTorch and retrained with the fused engine."""
+def find_pairs(root: Path) -> pd.DataFrame:
+    """Return a row for each run of plain PyTorch that was retrained with the fused engine, with ``worst_fused``."""
     retrained = RunStore(root / "retrained").runs()
-    originals = RunStore(root).found([run.key for run in retrained])
-    pairs = [Pair(plain=originals[run.key], fused=run) for run in retrained if run.key in originals]
-    for pair in pairs:
-        check_same_data(pair)
-    return [pair for pair in pairs if [run.meta.get("extra", {}).get("engine") for run in pair] == ["loop", "fused"]]
-
-
-def summarize_pairs(name: str, pairs: list[Pair]) -> wording.Line:
-    """Return one line of the table: the worst worker's accuracy with each engine, and the paired difference."""
-    plain = [pair.plain.final["worst_accuracy"] for pair in pairs]
-    fused = [pair.fused.final["worst_accuracy"] for pair in pairs]
-    return {
-        "learning rate": name,
-        "pairs": Cell(len(pairs)),
-        "plain PyTorch": wording.estimate(mean_interval(plain), digits=2),
-        "fused": wording.estimate(mean_interval(fused), digits=2),
-        "difference": wording.difference(paired_interval(fused, plain)),
-    }
+    originals = RunStore(root).found([run.key for run in retrained]).values()
+    check_same_data([*originals, *retrained])
+    plain, fused = (
+        final_values(make_log(({"method": run.key}, run) for run in runs)) for runs in (originals, retrained)
+    )
+    return plain.query("engine == 'loop'").merge(fused.query("engine == 'fused'"), on="key", suffixes=("", "_fused"))
 
 
 def engine_accuracy_table(root: Path) -> Table:
     """Return one line for each learning rate, and one for all pairs together."""
-    pairs = find_pairs(root)
-    lines = []
-    for learning_rate in sorted({pair.plain.config["lr"] for pair in pairs}):
-        selected = [pair for pair in pairs if pair.plain.config["lr"] == learning_rate]
-        lines.append(summarize_pairs(f"{learning_rate:g}", selected))
-    if pairs:
-        lines.append(summarize_pairs("all", pairs))
+    pairs, accuracy = find_pairs(root), Column(100, digits=2)
+    groups = {f"{lr:g}": own for lr, own in pairs.groupby("lr")} | ({"all": pairs} if len(pairs) else {})
+    lines: list[Line] = [
+        {
+            "learning rate": name,
+            "pairs": Cell(len(own)),
+            "plain PyTorch": accuracy.of(own["worst"]),
+            "fused": accuracy.of(own["worst_fused"]),
+            "difference": GAIN.of(own["worst_fused"] - own["worst"]),
+        }
+        for name, own in groups.items()
+    ]
     caption = (
         "The worst worker's final test accuracy (%) with two engines, averaged over the runs. The two runs of a pair "
         "have the same settings and seed. The difference is fused minus plain PyTorch, in percentage points, with its "
         "95 % confidence interval."
     )
-    return Table.of(caption, lines)
+    return table_of_lines(caption, lines)

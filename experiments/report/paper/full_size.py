@@ -1,38 +1,40 @@
 """The twelve runs with the paper's network that docs/preregistration.md names, and the curve of group sizes."""
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass, replace
-from functools import partial
 from pathlib import Path
-from statistics import fmean
 
+import numpy as np
+import pandas as pd
+
+from aldsgd.logs import last_epoch, over_workers
 from aldsgd.records.listings import MissingRuns
-from aldsgd.records.runs import Run
 from aldsgd.support.statistics import Interval, mean_interval
-from aldsgd.tables.words import span
-from experiments.report.paper import wording
-from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
-from experiments.report.paper.main_seeds import CONFIGS, FURTHER_SEEDS, MainSeeds
+from aldsgd.tables.setting import level_name, span
+from experiments.settings import PAPER, SEEDS
 from experiments.shared.comparisons import on_graphs
-from experiments.shared.scales import CIFAR10
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, Trial
-from experiments.study.catalogue import load_study
-from experiments.study.lookup import load_rows
-from experiments.study.results import Row
+from experiments.study.catalogue import study_named
+from experiments.study.log import keys_apart, planned_log
+from experiments.study.lookup import keys_of, remembered
 
+BASELINE, AL_DSGD, CONTROL, EVERY_EDGE = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)", "D-PSGD, every edge"
 MATCHA, ON_MATCHA = "MATCHA", "AL-DSGD on MATCHA"
+#: The gains that the first author's CV gives, in percentage points.
+ANNOUNCED = {"mean": 2.1, "worst": 5.8}
+FURTHER_SEEDS = (1, 2, 3, 4)
 
 
 def _trial(label: str, level: str, base: str, graphs: int) -> Trial:
     method = {"method": "aldsgd", "core": base} if label in (AL_DSGD, ON_MATCHA) else {"method": base}
-    return Trial(label, on_graphs(CIFAR10["paper"].but(graph=f"paper:{level}", **method), graphs), AUTHORS)
+    return Trial(label, on_graphs(PAPER.but(graph=f"paper:{level}", **method), graphs), AUTHORS)
 
 
 TRIALS = {
-    "baseline": Trial(BASELINE, CONFIGS["baseline"], AUTHORS),
-    "al_dsgd": Trial(AL_DSGD, CONFIGS["al_dsgd"], AUTHORS),
-    "control": Trial(CONTROL, CONFIGS["control"], AUTHORS),
+    "baseline": _trial(BASELINE, "100", "dpsgd_released", graphs=1),
+    "al_dsgd": _trial(AL_DSGD, "100", "dpsgd_released", graphs=2),
+    "control": _trial(CONTROL, "100", "dpsgd_released", graphs=2),
     "every_edge": _trial(EVERY_EDGE, "100", "dpsgd", graphs=1),
     "medium_baseline": _trial(BASELINE, "69.2", "dpsgd_released", graphs=1),
     "medium_al_dsgd": _trial(AL_DSGD, "69.2", "dpsgd_released", graphs=2),
@@ -43,6 +45,8 @@ TRIALS = {
     "sparsest_matcha": _trial(MATCHA, "38.5", "matcha", graphs=1),
     "sparsest_on_matcha": _trial(ON_MATCHA, "38.5", "matcha", graphs=3),
 }
+#: The three runs of the main experiment.
+MAIN = ("baseline", "al_dsgd", "control")
 #: A run -> the run without leaders or rotation, over which its gain is measured.
 BASELINES = {
     "al_dsgd": "baseline",
@@ -55,98 +59,104 @@ BASELINES = {
 }
 
 
+class DivergedRun(MissingRuns):
+    """A run that a rule needs has diverged, so it has no result."""
+
+
 @dataclass(frozen=True)
 class FullSizeRuns:
-    """The recorded runs of ``TRIALS``. Asking for a name that has none raises ``MissingRuns``.
+    """The recorded runs of ``TRIALS``. Asking for a name that has none, or a diverged one, raises ``MissingRuns``.
 
     Attributes:
-        runs: Name -> seed -> run, for the seeds that may be averaged together.
-        main: The three runs of the main experiment, also with the seeds that must be shown apart.
+        log: All of these runs, with their ``name`` in ``TRIALS``. It includes those that may not be pooled with seed 0.
+        everything: The same with one row per run and evaluation.
+        points: The rows of ``everything`` from which numbers are computed.
     """
 
-    runs: Mapping[str, Mapping[int, Run]]
-    main: MainSeeds
+    log: pd.DataFrame
+    everything: pd.DataFrame
+    points: pd.DataFrame
 
     @classmethod
-    def among(cls, rows: Sequence[Row]) -> "FullSizeRuns":
-        """Pick the runs from the rows of a study."""
-        main = MainSeeds.among(rows)
-        apart = main.keys_apart
-        by_key = {row.config.key: {seed: run for seed, run in row.runs.items() if run.key not in apart} for row in rows}
-        return cls({name: by_key.get(trial.config.key, {}) for name, trial in TRIALS.items()}, main)
+    def among(cls, log: pd.DataFrame) -> "FullSizeRuns":
+        """Pick the runs from any log by their keys, so that no run of other settings or edited code is judged."""
+        seeds = log["seed"].unique().tolist()
+        names = {key: name for name in TRIALS for seed in seeds for key in keys_of(TRIALS[name].config.but(seed=seed))}
+        log = log[log["key"].isin(names)].drop_duplicates(["key", "epoch", "worker"])
+        log = log.assign(name=log["key"].map(names))
+        everything = over_workers(log)
+        return cls(log, everything, everything[~everything["apart"]])
 
     @classmethod
     def load(cls, *folders: Path) -> "FullSizeRuns":
         """Find the runs in results folders, with the seeds that the scripts' tables have."""
-        added_seeds = load_study("main_result").extra_seeds(folders[0], "paper")
-        return cls.among(load_rows([(trial, [0, *FURTHER_SEEDS]) for trial in TRIALS.values()], folders, added_seeds))
 
-    def __contains__(self, name: str) -> bool:
-        return bool(self.runs[name])
+        def find() -> FullSizeRuns:
+            plan = [(trial, SEEDS["paper"]) for trial in TRIALS.values()]
+            added_seeds = study_named("main_result").extra_seeds(folders[0], "paper")
+            return cls.among(planned_log(plan, folders, added_seeds, apart=keys_apart(folders), preset="paper"))
+
+        return remembered(("full-size runs", *folders), find)
+
+    @property
+    def has_further_seeds(self) -> bool:
+        return any(self.only(FURTHER_SEEDS).seeds(name) for name in MAIN)
+
+    @property
+    def devices_disagree(self) -> bool:
+        return bool(self.everything["apart"].any())
 
     def only(self, seeds: Collection[int]) -> "FullSizeRuns":
-        kept = {name: {seed: own[seed] for seed in own if seed in seeds} for name, own in self.runs.items()}
-        return replace(self, runs=kept)
+        """Return the runs of these seeds, whether or not they may be pooled with others."""
+        return replace(self, points=self.everything[self.everything["seed"].isin(seeds)])
+
+    def seeds(self, *names: str) -> list[int]:
+        """Return the seeds that all of these names have."""
+        return sorted(set.intersection(*(set(self.points["seed"][self.points["name"] == name]) for name in names)))
 
     def paired(self, *names: str) -> "FullSizeRuns":
-        """Return the runs of the seeds that all of these names have."""
-        return self.only(set.intersection(*(set(self.row(name).runs) for name in names)))
+        for name in names:
+            self.curves(name)  # so that the error names the run that is missing
+        return self.only(self.seeds(*names))
 
-    def row(self, name: str) -> Row:
-        """Return the runs of a name as the row of a table or figure."""
-        trial = TRIALS[name]
-        if name not in self:
-            level = wording.level_of(trial.config)
-            raise MissingRuns(f'the full-size run of "{trial.label}" at {level} is missing ({trial.config.key})')
-        return Row(trial, sorted(self.runs[name]), self.runs[name])
+    def curves(self, name: str) -> pd.DataFrame:
+        points, trial = self.points[self.points["name"] == name], TRIALS[name]
+        run = f'the full-size run of "{trial.label}" at {level_name(trial.config.graph)}'
+        if points.empty:
+            raise MissingRuns(f"{run} is missing ({trial.config.key})")
+        if points["diverged"].any():
+            raise DivergedRun(f"{run} diverged with seed {points['seed'][points['diverged']].iloc[0]}")
+        return points
 
-    def mean(self, name: str, measure: Callable[[Run], float]) -> float:
-        """Return the mean of a measure over the seeds."""
-        return fmean(self.row(name).values(measure).values())
+    def accuracy(self, name: str, worker: str = "mean", epochs: tuple[int, int] = (200, 200)) -> pd.Series:
+        """Return each seed's test accuracy (%), averaged over the evaluations from one epoch to another."""
+        points = self.curves(name)
+        return 100 * points[points["epoch"].between(*epochs)].groupby("seed")[worker].mean()
 
-    def accuracy(self, name: str, worker: str) -> float:
-        """Return the final test accuracy (%) of the "mean" or the "worst" worker, averaged over the seeds."""
-        return self.mean(name, partial(_final_accuracy, worker=worker))
+    def gains(self, name: str, worker: str = "mean", over: str = "", epochs: tuple[int, int] = (200, 200)) -> pd.Series:
+        """Return each seed's ``accuracy`` minus that of another run, by default its baseline, in percentage points."""
+        over = over or BASELINES[name]
+        both = self.paired(name, over)
+        return both.accuracy(name, worker, epochs) - both.accuracy(over, worker, epochs)
 
-    def difference(self, name: str, other: str, measure: Callable[[Run], float]) -> Interval:
-        """Return a measure of one run minus that of another, paired by seed."""
-        both = self.paired(name, other)
-        ours, theirs = (both.row(each).values(measure) for each in (name, other))
-        return mean_interval([ours[seed] - theirs[seed] for seed in sorted(ours)])
+    def gain(self, name: str, worker: str = "mean", over: str = "", epochs: tuple[int, int] = (200, 200)) -> Interval:
+        return mean_interval(self.gains(name, worker, over, epochs).to_numpy())
 
-    def gain(self, name: str, worker: str = "mean") -> Interval:
-        """Return a run's final accuracy minus that of its baseline, in percentage points."""
-        return self.difference(name, BASELINES[name], partial(_final_accuracy, worker=worker))
+    def bytes_sent(self, name: str) -> float:
+        return float(self.curves(name).groupby("seed")["logical_bytes"].max().mean())
 
-
-def _final_accuracy(run: Run, worker: str) -> float:
-    return 100 * run.final[f"{worker}_accuracy"]
-
-
-def count_seeds(counts: Collection[int]) -> str:
-    """Return a text such as "1 seed" or "1 to 3 seeds"."""
-    return f"{span(list(counts))} seed{'s' * (max(counts) > 1)}"
+    def by_group_size(self, name: str) -> pd.Series:
+        """Return size of a connected group -> the mean final accuracy (%) of the workers in groups of that size."""
+        ends = last_epoch(self.log[self.log["key"].isin(self.curves(name)["key"])])
+        sizes = {worker: len(group) for group in islands(TRIALS[name].config.record()) for worker in group}
+        return 100 * ends.groupby(ends["worker"].map(sizes))["test_accuracy"].mean()
 
 
-def describe_setting(rows: Sequence[Row]) -> str:
-    return f"CIFAR-10, the paper's ResNet-50, 200 epochs, {count_seeds([len(row.runs) for row in rows])}."
+def describe_runs(points: pd.DataFrame) -> str:
+    seeds = points.groupby("name")["seed"].nunique()
+    return f"CIFAR-10, the paper's ResNet-50, 200 epochs, {span(seeds, 'seed')}."
 
 
-def mean_by_group_size(row: Row) -> dict[int, float]:
-    """Return ``accuracy_by_group_size`` in percent, averaged over the seeds."""
-    by_seed = [accuracy_by_group_size(run) for run in row.runs.values()]
-    return {size: 100 * fmean(each[size] for each in by_seed) for size in by_seed[0]}
-
-
-def fitted_accuracy(group_size: float) -> float:
+def fitted_accuracy[Size: (float, np.ndarray)](group_size: Size) -> Size:
     """Return the accuracy (%) on the curve from which the pre-registered predictions were made."""
     return 100 - 12.64 * (group_size / 2) ** -0.443
-
-
-def accuracy_by_group_size(run: Run) -> dict[int, float]:
-    """Return size of a connected group -> the mean final accuracy of the workers in groups of that size."""
-    accuracies, groups = run.ends("test_accuracy"), islands(run.config)
-    return {
-        size: fmean(accuracies[worker] for group in groups if len(group) == size for worker in group)
-        for size in sorted(set(map(len, groups)))
-    }

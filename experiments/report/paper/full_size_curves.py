@@ -1,59 +1,44 @@
 """Speed and bytes of the runs with the paper's network (claims C6 and C7). No pre-registered rule judges them."""
 
 import math
-from collections.abc import Callable
-from functools import partial
 from pathlib import Path
-from statistics import fmean
 
+import pandas as pd
+
+from aldsgd.logs import describe_missing, drop_epochs
 from aldsgd.records.listings import MissingRuns
-from aldsgd.records.runs import Run
-from aldsgd.tables.cells import Cell, Table
-from aldsgd.tables.headings import MODELS
-from aldsgd.tables.words import listed
-from experiments.report.paper import wording
-from experiments.report.paper.communication import bytes_to_reach, bytes_to_stay, target_accuracy
-from experiments.report.paper.full_size import TRIALS, FullSizeRuns, count_seeds, describe_setting
+from aldsgd.tables.cells import Table
+from aldsgd.tables.means import ACCURACY, Column, means_table
+from aldsgd.tables.setting import level_name, listed
+from aldsgd.tables.targets import first_at_target, target_accuracy
+from experiments.report.paper.full_size import TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.rules import Verdict
-from experiments.shared.scales import SEEDS
-from experiments.study.results import Row, describe_missing
+from experiments.settings import SEEDS
 
-#: Level of the graphs -> the runs whose curves are shown. The first one sets the target accuracy.
+WHOLE_TRAINING = (1, 200)
+#: The baseline that sets a target accuracy -> the runs whose curves are shown, on the same level of graphs.
 _SHOWN = {
-    "100 %": ("baseline", "al_dsgd", "control", "every_edge"),
-    "53.8 %": ("sparse_baseline", "sparse_al_dsgd", "sparse_matcha", "sparse_on_matcha"),
+    "baseline": ("baseline", "al_dsgd", "control", "every_edge"),
+    "sparse_baseline": ("sparse_baseline", "sparse_al_dsgd", "sparse_matcha", "sparse_on_matcha"),
 }
-#: The runs of AL-DSGD, of its base algorithm, and of the baseline that sets their target.
-_BYTE_COMPARISONS = (
-    ("al_dsgd", "baseline", "baseline"),
-    ("sparse_al_dsgd", "sparse_baseline", "sparse_baseline"),
-    ("sparse_on_matcha", "sparse_matcha", "sparse_baseline"),
-)
-
-#: Level of the graphs -> its recorded rows.
-Levels = dict[str, list[Row]]
+#: A run of AL-DSGD -> that of its base algorithm, and the baseline that sets their target.
+BYTE_COMPARISONS = {
+    "al_dsgd": ("baseline", "baseline"),
+    "sparse_al_dsgd": ("sparse_baseline", "sparse_baseline"),
+    "sparse_on_matcha": ("sparse_matcha", "sparse_baseline"),
+}
 
 
-def load_levels(root: Path) -> Levels:
-    """Return the recorded rows of each level whose baseline is recorded."""
-    runs = FullSizeRuns.load(root)
-    levels = {level: names for level, names in _SHOWN.items() if names[0] in runs}
-    return {level: [runs.row(name) for name in names if name in runs] for level, names in levels.items()}
+def costs_to_target(runs: FullSizeRuns, name: str, *, stays: bool) -> list[pd.DataFrame]:
+    """Return the epoch and the bytes at which each seed reaches the target, for AL-DSGD and for its base algorithm."""
+    base, reference = BYTE_COMPARISONS[name]
+    target, both = target_accuracy(runs.curves(reference)), runs.paired(name, base)
+    return [first_at_target(both.curves(each), target, stays=stays) for each in (name, base)]
 
 
-def require_levels(root: Path) -> Levels:
-    if not (levels := load_levels(root)):
-        raise MissingRuns("the full-size curves need the runs of main_result or final_accuracy at preset paper")
-    return levels
-
-
-def average_accuracy(run: Run, column: str = "mean_accuracy") -> float:
-    """Return an accuracy in percent, averaged over the evaluations."""
-    return 100 * float(run.series(column, on_curve=True).mean())
-
-
-def _divide_costs(ours: float, other: float) -> float:
-    """Return the ratio of two numbers of bytes. NaN stands for a missed target, whose cost is infinite."""
+def _divide_costs(al_dsgd: pd.DataFrame, base: pd.DataFrame) -> float:
+    """Return the ratio of the mean bytes. NaN stands for a missed target, whose cost is infinite."""
+    ours, other = (costs["logical_bytes"].mean(skipna=False) for costs in (al_dsgd, base))
     if math.isnan(ours):
         return math.inf
     return 0.0 if math.isnan(other) else round(ours / other, 2)
@@ -61,30 +46,23 @@ def _divide_costs(ours: float, other: float) -> float:
 
 def judge_bytes(runs: FullSizeRuns) -> Verdict:
     """Compare AL-DSGD with its base algorithm. The curves are noisy, so a saving must hold for both measures."""
-    savings, ratios = 0, set()
-    for name, base, reference in _BYTE_COMPARISONS:
-        target, both = target_accuracy(runs.row(reference)), runs.paired(name, base)
-        reach, stay = (
-            _divide_costs(*(both.mean(each, partial(cost, target=target)) for each in (name, base)))
-            for cost in (bytes_to_reach, bytes_to_stay)
-        )
-        savings += max(reach, stay) < 1
-        ratios.add(stay)
+    reach, stay = ([costs_to_target(runs, name, stays=stays) for name in BYTE_COMPARISONS] for stays in (False, True))
+    ratios = [_divide_costs(*costs) for costs in stay]
+    savings = sum(max(_divide_costs(*costs), ratio) < 1 for costs, ratio in zip(reach, ratios, strict=True))
     ratio = " to ".join(f"{each:.2f}" for each in sorted({min(ratios), max(ratios)}))
-    return Verdict(
-        f"It saves bytes in {savings} of {len(_BYTE_COMPARISONS)} comparisons" if savings else "No saving",
-        f"AL-DSGD sends {ratio} times as many bytes as its base algorithm until its accuracy stays above a target.",
+    evidence = (
+        f"AL-DSGD sends {ratio} times as many bytes as its base algorithm until its accuracy stays above a target."
     )
-
-
-def describe_byte_seeds(runs: FullSizeRuns) -> str:
-    return count_seeds([runs.gain(name).n for name, *_ in _BYTE_COMPARISONS])
+    after_drop = drop_epochs(runs.points)[0] + TRIALS["baseline"].config.eval_every
+    if all(costs["epoch"].eq(after_drop).all() for pair in stay for costs in pair):
+        evidence += " All runs cross it when the learning rate drops, so other targets can rank them differently."
+    return Verdict(f"It saves bytes in {savings} of {len(ratios)} comparisons" if savings else "No saving", evidence)
 
 
 def judge_speed(runs: FullSizeRuns) -> Verdict:
     """Compare AL-DSGD with the control, which differs from it only in the leaders."""
     both = runs.paired("al_dsgd", "control")
-    ours, control = (round(both.mean(name, average_accuracy), 1) for name in ("al_dsgd", "control"))
+    ours, control = (round(both.accuracy(name, epochs=WHOLE_TRAINING).mean(), 1) for name in ("al_dsgd", "control"))
     return Verdict(
         "The leaders speed up training" if ours > control else "No speed-up from the leaders",
         f"Averaged over training, the mean worker has {ours} % with AL-DSGD, and {control} % in the control, which "
@@ -92,51 +70,47 @@ def judge_speed(runs: FullSizeRuns) -> Verdict:
     )
 
 
-def _describe_targets(levels: Levels) -> str:
-    targets = listed(f"{100 * target_accuracy(rows[0]):.1f} % on the {level} graphs" for level, rows in levels.items())
-    return f"The target is {targets}, which is 95 % of the baseline's final accuracy."
+def shown_curves(root: Path) -> pd.DataFrame:
+    """Return the evaluations on each ``level`` of graphs whose baseline is recorded, with its ``target``."""
+    points = FullSizeRuns.load(root).points
+    levels = [points[points["name"].isin(names)] for baseline, names in _SHOWN.items() if baseline in {*points["name"]}]
+    if not levels:
+        raise MissingRuns("the full-size curves need the runs of main_result or final_accuracy at preset paper")
+    shown = pd.concat(level.assign(target=target_accuracy(level)) for level in levels)
+    planned = len(levels) * len(_SHOWN["baseline"]) * len(SEEDS["paper"])
+    missing = planned - shown["key"][shown["seed"].isin(SEEDS["paper"])].nunique()
+    return shown.assign(level=shown["graph"].map(level_name), planned_runs=planned, missing_runs=missing)
 
 
-def describe_missing_curves(levels: Levels) -> str:
-    """Return the sentence that counts the missing runs of these levels, or "" if there are none."""
-    runs = {row.config.key: row.runs for rows in levels.values() for row in rows}
-    trials = [TRIALS[name] for level in levels for name in _SHOWN[level]]
-    return describe_missing([Row(trial, SEEDS["paper"], runs.get(trial.config.key, {})) for trial in trials])
+def describe_missing_curves(root: Path) -> str:
+    return describe_missing(shown_curves(root))
 
 
-def describe_levels(levels: Levels) -> str:
+def describe_curves(points: pd.DataFrame) -> str:
     """Return the sentences on the target and on the runs."""
-    setting = describe_setting([row for rows in levels.values() for row in rows])
-    return f"{_describe_targets(levels)} {setting} {describe_missing_curves(levels)}".strip()
-
-
-def _mean_cell(row: Row, measure: Callable[[Run], float], digits: int) -> Cell:
-    return Cell(fmean(row.values(measure).values()), f"{{:.{digits}f}}".format)
-
-
-def _gigabytes_cell(row: Row, cost: Callable[[Run, float], float], target: float) -> Cell | str:
-    sent = row.values(lambda run: cost(run, target) / 1e9).values()
-    if missed := sum(map(math.isnan, sent)):
-        return "never" if missed == len(sent) else f"{missed} of {len(sent)} seeds miss it"
-    return Cell(fmean(sent), "{:.0f}".format)
+    targets = listed(
+        f"{'undefined' if math.isnan(target) else f'{100 * target:.1f} %'} on the {level} graphs"
+        for level, target in points.groupby("level", sort=False)["target"].first().items()
+    )
+    target = f"The target is {targets}, which is 95 % of the baseline's final accuracy."
+    return f"{target} {describe_runs(points)} {describe_missing(points)}".strip()
 
 
 def curves_table(root: Path) -> Table:
-    levels, lines = require_levels(root), []
-    for level, rows in levels.items():
-        target = target_accuracy(rows[0])
-        for row in rows:
-            line: dict[str, Cell | str] = {"graphs": level, "method": wording.row_label(row)}
-            line["seeds"] = Cell(len(row.runs))
-            for model in ("mean", "worst", "averaged"):
-                line[MODELS[model]] = _mean_cell(row, partial(average_accuracy, column=f"{model}_accuracy"), 1)
-            line["training loss"] = _mean_cell(row, lambda run: run.workers["train_loss"].mean(skipna=False), 3)
-            line["GB to reach"] = _gigabytes_cell(row, bytes_to_reach, target)
-            line["GB to stay"] = _gigabytes_cell(row, bytes_to_stay, target)
-            lines.append(line)
+    points, models = shown_curves(root), {"mean worker": "mean", "worst worker": "worst", "averaged model": "averaged"}
+    by_run = points.groupby("key", sort=False)
+    runs = by_run[["level", "method", "seed", "diverged", "target"]].last().rename(columns={"level": "graphs"})
+    runs[list(models)] = by_run[list(models.values())].mean()
+    runs["training loss"] = FullSizeRuns.load(root).log.groupby("key")["train_loss"].mean()
+    for heading, stays in {"GB to reach": False, "GB to stay": True}.items():
+        costs = first_at_target(points.assign(above=points["mean"] - points["target"]), 0, "above", stays=stays)
+        runs[heading] = costs.set_index("key")["logical_bytes"]
+    gigabytes = Column(1e-9, digits=0, is_cost=runs["target"].notna().all())
+    columns = dict.fromkeys(models, ACCURACY) | {"training loss": Column(digits=3)}
     subject = (
         "Test accuracy (%) and the workers' mean training loss, averaged over the evaluations at every fifth epoch "
         "and over the seeds. The bytes of all workers are counted until the mean worker first reaches a target, and "
         "until it stays above it."
     )
-    return Table.of(f"{subject} {describe_levels(levels)}", lines)
+    columns |= {"GB to reach": gigabytes, "GB to stay": gigabytes}
+    return means_table(runs, columns, f"{subject} {describe_curves(points)}", ("graphs", "method"), with_seeds=True)

@@ -3,6 +3,7 @@
 The pairs are found from the configurations of all runs, so that no list of ours decides which of them are shown.
 """
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -10,9 +11,12 @@ from pathlib import Path
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval, mean_interval, verdict
-from experiments.report.paper import batchnorm, wording
-from experiments.report.paper.main_seeds import MainSeeds
+from aldsgd.tables.setting import level_name
+from aldsgd.tables.words import plain_name, without_folder
+from experiments.report.paper import batchnorm
 from experiments.running.configuration import RunConfig, from_record
+from experiments.shared.trials import BASE_NAMES
+from experiments.study.log import keys_apart
 
 #: The replication's seeds are kept apart from those that suggested its hypotheses.
 REPLICATION_SEEDS = range(10, 20)
@@ -29,7 +33,10 @@ VARIANTS = {
 
 @dataclass(frozen=True)
 class Effect:
-    """AL-DSGD minus its base algorithm, in the worst worker's final test accuracy. ``gains`` is keyed by seed."""
+    """AL-DSGD minus its base algorithm, in the worst worker's final test accuracy.
+
+    ``gains`` is keyed by seed, and is NaN where either run diverged.
+    """
 
     config: RunConfig
     base: RunConfig
@@ -41,13 +48,17 @@ class Effect:
         return mean_interval(list(self.gains.values()))
 
     @property
+    def diverged(self) -> bool:
+        return math.isnan(self.interval.mean)
+
+    @property
     def same_learning_rate(self) -> bool:
         return bool(self.config.lr == self.base.lr)
 
     @property
     def setting(self) -> str:
         config = self.config
-        return f"{wording.dataset_of(config)}, {wording.model_of(config)}, {config.epochs} epochs"
+        return f"{plain_name(config.dataset)}, {plain_name(config.model)}, {config.epochs} epochs"
 
     @property
     def label(self) -> str:
@@ -67,9 +78,9 @@ class Effect:
             config.precision: config.precision != RunConfig.precision,
             "new seeds": self.replication,
         }
-        graphs = f"{wording.level_of(config)} {wording.graphs_of(config).replace(', ', '')}"
+        graphs = f"{level_name(without_folder(config.graph))} {'ABC'[: config.graphs]}"
         learning_rate = f"lr {config.lr}" + ("" if self.same_learning_rate else f" vs {self.base.lr}")
-        parts = [wording.BASE_NAMES.get(config.core, config.core), graphs, learning_rate]
+        parts = [BASE_NAMES.get(config.core, config.core), graphs, learning_rate]
         return ", ".join([*parts, *(text for text, applies in details.items() if text and applies)])
 
 
@@ -77,7 +88,12 @@ def find_effects(root: Path) -> list[Effect]:
     """Return the comparisons, the longest runs first. Learning-rate searches have no test accuracy."""
 
     def order(effect: Effect) -> tuple:
-        return -effect.config.epochs, effect.setting, -effect.interval.mean, effect.label
+        return (
+            -effect.config.epochs,
+            effect.setting,
+            math.inf if effect.diverged else -effect.interval.mean,
+            effect.label,
+        )
 
     return sorted(_pair_runs(root), key=order)
 
@@ -87,18 +103,18 @@ def _pair_runs(root: Path) -> Iterator[Effect]:
     configs: dict[str, RunConfig] = {}
     accuracies: dict[str, dict[int, float]] = defaultdict(dict)
     # The study of BatchNorm repeats a recorded comparison with its seeds, which must not count twice.
-    apart = MainSeeds.load(root).keys_apart | batchnorm.KEYS
+    apart = keys_apart([root]) | batchnorm.KEYS
     for run in (run for run in RunStore(root).runs() if run.key not in apart):
         record = run.config
         on_test_set = record["dataset"] in ("cifar10", "cifar100") and not record.get("validation")
         # Code or data of the user's own is left out, also because reading its configuration would import it.
         is_custom = any(name.endswith(("_content", "_source", "edits")) for name in record)
         is_custom |= any(":" in str(record.get(name)) for name in ("model", "core"))
-        if on_test_set and not is_custom and record["method"] in ("aldsgd", *wording.BASE_NAMES):
+        if on_test_set and not is_custom and record["method"] in ("aldsgd", *BASE_NAMES):
             # Evaluations before the last one do not change the final accuracy.
             config = from_record(record).but(seed=0, eval_every=1, interim_images=None, also=())
             configs[key := config.key] = config
-            accuracies[key][record["seed"]] = run.final["worst_accuracy"]
+            accuracies[key][record["seed"]] = math.nan if run.has_diverged[-1] else run.final["worst_accuracy"]
     at_any_learning_rate = defaultdict(list)
     for config in configs.values():
         at_any_learning_rate[config.but(lr=1.0).key].append(config)
@@ -115,5 +131,7 @@ def _pair_runs(root: Path) -> Iterator[Effect]:
 
 def count_verdicts(root: Path) -> str:
     """Return in how many comparisons at equal learning rates the leaders are significantly better and worse."""
-    words = [verdict(effect.interval) for effect in find_effects(root) if effect.same_learning_rate]
-    return f"better in {words.count('better')} and worse in {words.count('worse')} of {len(words)}"
+    effects = [effect for effect in find_effects(root) if effect.same_learning_rate]
+    words, diverged = [verdict(effect.interval) for effect in effects], sum(effect.diverged for effect in effects)
+    counts = f"better in {words.count('better')} and worse in {words.count('worse')} of {len(words)}"
+    return f"{counts} ({diverged} with a diverged run)" if diverged else counts

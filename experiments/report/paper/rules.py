@@ -1,22 +1,23 @@
 """The rules of docs/preregistration.md for the runs with the paper's network. Thresholds are in percent or points."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
-from aldsgd.tables.words import listed
-from experiments.report.paper.full_size import FullSizeRuns, count_seeds, mean_by_group_size
-from experiments.report.paper.main_result import ANNOUNCED
-from experiments.report.paper.main_seeds import exceeds
-from experiments.report.paper.wording import signed
-from experiments.study.measures import bytes_sent
+from aldsgd.support.statistics import MIN_PAIRS, verdict
+from aldsgd.tables.means import GAIN
+from aldsgd.tables.setting import listed, span
+from experiments.report.paper.full_size import ANNOUNCED, FURTHER_SEEDS, MAIN, DivergedRun, FullSizeRuns
+from experiments.study.log import DEVICE_TOLERANCE
 
+signed = GAIN.write
 #: The largest gain in an unsigned summary of the paper.
 UPPER_END = 5.5
 #: Size of a connected group -> the accuracy predicted for the authors' D-PSGD at 53.8 %, and its tolerance.
 PREDICTED = {1: (82.8, 2), 2: (87.4, 1), 3: (89.4, 1)}
 RECONNECTING, LEADERS = "From reconnecting the workers", "From the leaders"
-SOURCE_QUESTION = "Where does the gain come from?"
+SOURCE_QUESTION, LEADERS_QUESTION = "Where does the gain come from?", "How much do the leaders add?"
 WAITING = "No verdict yet"
 
 
@@ -31,6 +32,11 @@ class Verdict(NamedTuple):
 
 
 NOT_ASKED = Verdict("Not asked", "The worst worker gains less than 2.4 points.")
+
+
+def exceeds(value: float, threshold: float) -> bool:
+    """Return whether ``value > threshold``, without letting rounding error decide a tie."""
+    return value > threshold + 1e-6
 
 
 def _within(value: float, expected: float, tolerance: float) -> bool:
@@ -58,7 +64,7 @@ def judge_reproduction(runs: FullSizeRuns) -> Verdict:
     worst, mean = runs.gain("al_dsgd", "worst"), runs.gain("al_dsgd", "mean")
     return Verdict(
         reproduction_outcome(worst.mean, mean.mean),
-        f"With {count_seeds([worst.n])}, AL-DSGD minus the baseline is {signed(worst)} points for the worst worker "
+        f"With {span([worst.n], 'seed')}, AL-DSGD minus the baseline is {signed(worst)} points for the worst worker "
         f"(announced: +{ANNOUNCED['worst']}) and {signed(mean)} for the mean worker (announced: +{ANNOUNCED['mean']}).",
     )
 
@@ -67,7 +73,7 @@ def judge_source(runs: FullSizeRuns) -> Verdict:
     """The rule compares two gains, so both are taken over the same seeds."""
     if judge_reproduction(runs).outcome == "No":
         return NOT_ASKED
-    complete = runs.paired("baseline", "al_dsgd", "control")
+    complete = runs.paired(*MAIN)
     gain, control = complete.gain("al_dsgd", "worst"), complete.gain("control", "worst")
     if (outcome := source_outcome(gain.mean, control.mean)) == NOT_ASKED.outcome:
         return NOT_ASKED
@@ -80,19 +86,20 @@ def judge_source(runs: FullSizeRuns) -> Verdict:
 
 def judge_corrected_baseline(runs: FullSizeRuns) -> Verdict:
     runs = runs.paired("every_edge", "al_dsgd")
-    worst, seeds = runs.accuracy("every_edge", "worst"), count_seeds([len(runs.runs["every_edge"])])
+    worst, al_dsgd = (runs.accuracy(name, "worst").mean() for name in ("every_edge", "al_dsgd"))
+    seeds = span([len(runs.seeds("every_edge"))], "seed")
     outcome = _outcome(yes=not exceeds(92.4, worst), no=exceeds(91.65, worst))
-    ratio = runs.mean("every_edge", bytes_sent) / runs.mean("al_dsgd", bytes_sent)
+    ratio = runs.bytes_sent("every_edge") / runs.bytes_sent("al_dsgd")
     withdrawal = ' This withdraws the verdict "from reconnecting the workers".' if outcome == "No" else ""
     return Verdict(
         outcome,
-        f"With every edge, D-PSGD's worst worker has {worst:.2f} % (AL-DSGD: {runs.accuracy('al_dsgd', 'worst'):.2f} "
-        f"%), and it sends {ratio:.1f} times as many bytes as AL-DSGD. These two runs share {seeds}.{withdrawal}",
+        f"With every edge, D-PSGD's worst worker has {worst:.2f} % (AL-DSGD: {al_dsgd:.2f} %), and it sends "
+        f"{ratio:.1f} times as many bytes as AL-DSGD. These two runs share {seeds}.{withdrawal}",
     )
 
 
 def judge_group_sizes(runs: FullSizeRuns) -> Verdict:
-    measured = mean_by_group_size(runs.row("sparse_baseline"))
+    measured = runs.by_group_size("sparse_baseline")
     numbers = (
         f"{measured[size]:.2f} % for size {size} (predicted: {predicted} ± {tolerance})"
         for size, (predicted, tolerance) in PREDICTED.items()
@@ -150,6 +157,59 @@ def judge_predicted_gains(runs: FullSizeRuns) -> Verdict:
     )
 
 
+def judge_device(runs: FullSizeRuns) -> Verdict:
+    every, differences = runs.everything, {}
+    on_gpu = replace(runs, points=every[every["seed"].isin(FURTHER_SEEDS) & every["device"].ne("cpu")])
+    on_cpu = replace(runs, points=every[every["seed"].eq(0) & every["device"].eq("cpu")])
+    for name, text in zip(MAIN, ("the baseline", "AL-DSGD", "the control"), strict=True):
+        if on_gpu.seeds(name) and on_cpu.seeds(name):
+            differences[text] = on_gpu.accuracy(name).mean() - on_cpu.accuracy(name).mean()
+    if not differences and runs.has_further_seeds:
+        return Verdict("Not asked", "This compares further seeds on a GPU with seed 0 on a CPU.")
+    if len(differences) < len(MAIN) and not runs.devices_disagree:
+        raise MissingRuns("it needs a further seed of all three runs")
+    numbers = listed(f"{difference:+z.2f} for {text}" for text, difference in differences.items())
+    evidence = f"The mean worker differs from seed 0 by {numbers} (tolerance: {DEVICE_TOLERANCE} points)."
+    if runs.devices_disagree:
+        return Verdict("No", f"{evidence} The further seeds are therefore shown apart from seed 0.")
+    return Verdict("Yes", f"{evidence} The seed changes with the device, so a smaller effect is not excluded.")
+
+
+def judge_replication(runs: FullSizeRuns) -> Verdict:
+    worst, mean = (runs.only(FURTHER_SEEDS).gain("al_dsgd", worker) for worker in ("worst", "mean"))
+    return Verdict(
+        reproduction_outcome(worst.mean, mean.mean),
+        f"With {span([worst.n], 'further seed')}, AL-DSGD minus the baseline is {signed(worst)} points for the worst "
+        f"worker and {signed(mean)} for the mean worker (predicted: +5.8 ± 0.7 and +2.2 ± 0.4).",
+    )
+
+
+def judge_further_source(runs: FullSizeRuns) -> Verdict:
+    gain, control = (runs.only(FURTHER_SEEDS).paired(*MAIN).gain(name, "worst") for name in ("al_dsgd", "control"))
+    if (outcome := source_outcome(gain.mean, control.mean)) == NOT_ASKED.outcome:
+        return NOT_ASKED
+    return Verdict(
+        outcome,
+        f"With {span([gain.n], 'further seed')}, the control's worst worker gains {signed(control)} points, which is "
+        f"{100 * control.mean / gain.mean:z.0f} % of AL-DSGD's gain.",
+    )
+
+
+def judge_leaders(runs: FullSizeRuns) -> Verdict:
+    effect = runs.gain("al_dsgd", "worst", over="control")
+    if effect.n == 1:
+        raise MissingRuns("it needs a second seed")
+    if effect.n < MIN_PAIRS:
+        comparison = f"A smaller effect is possible; we call a method better or worse only with {MIN_PAIRS} seeds."
+    else:
+        comparison = f"AL-DSGD is {verdict(effect) or 'neither better nor worse'}."
+    return Verdict(
+        f"A gain of one point or more is {'excluded' if exceeds(1.0, effect.high) else 'not excluded'}",
+        f"Over {effect.n} seeds, AL-DSGD minus the control is {signed(effect)} points for the worst worker "
+        f"(predicted: -0.4 to +0.4). {comparison}",
+    )
+
+
 #: A question -> the function that answers it, or raises ``MissingRuns``.
 Rules = Mapping[str, Callable[[FullSizeRuns], Verdict]]
 DENSE_GRAPH: Rules = {
@@ -167,6 +227,12 @@ RANGE_OF_GAINS: Rules = {
     "Does the upper end reproduce?": judge_upper_end,
     "Does the curve predict the gains?": judge_predicted_gains,
 }
+FURTHER: Rules = {
+    "Does the GPU train the same thing?": judge_device,
+    "Does the gain replicate?": judge_replication,
+    "Where does it come from?": judge_further_source,
+    LEADERS_QUESTION: lambda runs: judge_leaders(runs.only([0, *FURTHER_SEEDS])),
+}
 
 
 def apply(rules: Rules, runs: FullSizeRuns) -> dict[str, Verdict]:
@@ -175,6 +241,8 @@ def apply(rules: Rules, runs: FullSizeRuns) -> dict[str, Verdict]:
     for question, judge in rules.items():
         try:
             verdicts[question] = judge(runs)
+        except DivergedRun as error:
+            verdicts[question] = Verdict(f"No verdict: {error}", "")
         except MissingRuns as error:
             verdicts[question] = Verdict(f"{WAITING}: {error}", "")
     return verdicts

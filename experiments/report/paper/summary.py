@@ -4,168 +4,156 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 
-from aldsgd.records.runs import Run
-from aldsgd.tables.cells import Cell, Label, Table
-from aldsgd.tables.words import listed, span
-from experiments.report.paper import further_seeds, wording
-from experiments.report.paper.full_size import FullSizeRuns, describe_setting, mean_by_group_size
+import pandas as pd
+
+from aldsgd.logs import final_values, paired_gains, pooled
+from aldsgd.records.listings import MissingRuns
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.means import GAIN, Line, mean_lines, table_of_lines
+from aldsgd.tables.setting import describe_setting, level_name, listed, span
+from experiments.report.paper import rules
+from experiments.report.paper.full_size import ANNOUNCED, TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.leader_effects import count_verdicts
-from experiments.report.paper.main_result import (
-    AL_DSGD,
-    ANNOUNCED,
-    BASELINE,
-    CONTROL,
-    headline_table,
-    preregistered_rows,
-)
-from experiments.report.paper.main_seeds import MainSeeds, pooled
-from experiments.report.paper.rules import PREDICTED
+from experiments.report.paper.workers import FINAL_COLUMNS, method_lines, with_gains
 from experiments.shared.setups.paper import islands
-from experiments.shared.trials import AUTHORS, EQUAL_TERMS
-from experiments.study.catalogue import load_study
-from experiments.study.measures import bytes_sent
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, method_name
+from experiments.study.catalogue import load_log
 
 _STATISTICS = "Values are means over seeds, with 95 % confidence intervals."
 _GAINS = f"Gain in test accuracy over the baseline, in percentage points. {_STATISTICS}"
 
 
+def _recorded_log(script: str, root: Path, preset: str) -> pd.DataFrame:
+    if (log := load_log(script, root, preset)).empty:
+        raise MissingRuns(f"this table needs the runs of {script} at preset {preset}")
+    return log
+
+
 def main_headline_table(root: Path) -> Table:
-    return headline_table(load_study("main_result").load(root, "paper"))
+    """Return the pre-registered rows without the columns of single workers, for the README and quickstart."""
+    log = _recorded_log("main_result", root, "paper")
+    runs = final_values(log[log["comparison"] == AUTHORS])
+    with_seeds = runs["seed"].nunique() > 1
+    lines = method_lines(with_gains(pooled(runs)).assign(block=""), FINAL_COLUMNS, with_seeds=with_seeds)
+    announced = {f"gain, {worker}": Cell(points, "{:+.1f}".format) for worker, points in ANNOUNCED.items()}
+    lines.append({"method": "announced gain", **announced})
+    if not (apart := runs[runs["apart"]]).empty:
+        names = apart[["method", "baseline"]].map(lambda name: name and f"{name}, further seeds")
+        apart = with_gains(apart.assign(**names)).assign(block="GPU runs that differ from seed 0")
+        lines += method_lines(apart, FINAL_COLUMNS, with_seeds=True)
+    caption = (
+        "Test accuracy (%) with the narrow ResNet-50 on CIFAR-10 after 200 epochs: the mean over workers, the worst "
+        "worker, and their gains over the baseline in percentage points. The control is AL-DSGD without its leaders, "
+        "so it keeps the rotation."
+    )
+    if with_seeds:
+        caption += (
+            " Values are means over seeds, and ± gives the 95 % interval. A gain uses the seeds that both of its rows "
+            "have."
+        )
+    return table_of_lines(caption, lines)
 
 
-def _gain_lines(root: Path, columns: Mapping[str, str]) -> list[wording.Line]:
-    """Return the gains of AL-DSGD and of the control at each preset. ``columns`` maps a title to what it measures."""
-    lines: list[wording.Line] = []
-    for preset in ("paper", "mid", "long"):
-        results = pooled(load_study("main_result").load(root, preset))
-        for label, name in {AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}.items():
-            row, baseline = results.find(label, AUTHORS), results.find(BASELINE, AUTHORS)
-            if row and baseline and (seeds := row.runs.keys() & baseline.runs.keys()):
-                network = "the paper's ResNet-50" if preset == "paper" else wording.model_of(row.config)
-                head: wording.Line = {
-                    "setting": f"{network}, {row.config.epochs} epochs",
-                    "method": Label(name, wording.name_of(row)),
-                    "seeds": Cell(len(seeds)),
-                }
-                gains = {title: wording.difference(results.gain(row, value)) for title, value in columns.items()}
-                lines.append({**head, **gains})
-    return lines
+def _gain_lines(root: Path, columns: Mapping[str, str]) -> list[Line]:
+    """Return the gains of AL-DSGD and of the control at each preset. ``columns`` maps a measure to its heading."""
+    runs = pd.concat(final_values(pooled(load_log("main_result", root, preset))) for preset in ("paper", "mid", "long"))
+    is_shown = runs["comparison"].eq(AUTHORS) & runs["algorithm"].ne("dpsgd")
+    gains = paired_gains(runs[is_shown], list(columns), by=["preset"]).rename(columns=columns)
+    network = gains["model"].mask(gains["preset"] == "paper", "the paper's ResNet-50")
+    gains["setting"] = network + ", " + gains["epochs"].astype(str) + " epochs"
+    return mean_lines(gains, dict.fromkeys(columns.values(), GAIN), ("setting", "method"), with_seeds=True)
 
 
 def main_gains_table(root: Path) -> Table:
     """Return the gains of the worst and of the mean worker, below the announced ones."""
-    columns = {"worst worker": "worst", "mean over workers": "mean"}
-    announced = {title: Cell(ANNOUNCED[worker], "{:+.1f}".format) for title, worker in columns.items()}
-    head: wording.Line = {"setting": "reported by the authors", "method": "AL-DSGD", "seeds": ""}
-    return Table.of(_GAINS, [{**head, **announced}, *_gain_lines(root, columns)])
+    columns = {"worst": "worst worker", "mean": "mean over workers"}
+    announced = {heading: Cell(ANNOUNCED[worker], "{:+.1f}".format) for worker, heading in columns.items()}
+    head: Line = {"setting": "reported by the authors", "method": "AL-DSGD", "seeds": ""}
+    return table_of_lines(_GAINS, [head | announced, *_gain_lines(root, columns)])
 
 
 def main_averaged_table(root: Path) -> Table:
     """Return the gains of the averaged model, which is the other reading of the authors' "output model"."""
-    return Table.of(_GAINS, _gain_lines(root, {"averaged model": "averaged"}))
+    return table_of_lines(_GAINS, _gain_lines(root, {"averaged": "averaged model"}))
 
 
 def corrected_baseline_table(root: Path) -> Table:
     """Return the accuracy and the traffic of the three runs that connect all workers of the dense graph."""
     names = ("al_dsgd", "control", "every_edge")
     runs = FullSizeRuns.load(root).paired(*names)
-    sent = {name: runs.mean(name, bytes_sent) for name in names}
     lines = [
         {
-            "method": wording.row_label(runs.row(name)),
-            "worst worker": Cell(runs.accuracy(name, "worst"), "{:.2f}".format),
-            "GB sent": Cell(sent[name] / 1e9, "{:.0f}".format),
-            "bytes relative to AL-DSGD": Cell(sent[name] / sent["al_dsgd"], "{:.1f}".format),
+            "method": method_name(TRIALS[name]),
+            "worst worker": Cell(float(runs.accuracy(name, "worst").mean()), "{:.2f}".format),
+            "GB sent": Cell(runs.bytes_sent(name) / 1e9, "{:.0f}".format),
+            "bytes relative to AL-DSGD": Cell(runs.bytes_sent(name) / runs.bytes_sent("al_dsgd"), "{:.1f}".format),
         }
         for name in names
     ]
     subject = "Final test accuracy (%) on the 100 % graphs, and the bytes sent by all workers together."
-    return Table.of(f"{subject} {describe_setting([runs.row('every_edge')])}", lines)
+    return Table.of(f"{subject} {describe_runs(runs.curves('every_edge'))}", lines)
 
 
 def group_size_table(root: Path) -> Table:
     """Return the predicted and the measured accuracy for each size of connected group on the sparse graph."""
-    row = FullSizeRuns.load(root).row("sparse_baseline")
-    measured, groups = mean_by_group_size(row), islands(row.record)
+    runs, groups = FullSizeRuns.load(root), islands(TRIALS["sparse_baseline"].config.record())
     lines = [
         {
             "workers": listed(sorted(worker for group in groups if len(group) == size for worker in group)),
             "group size": Cell(size),
             "predicted": Cell(predicted),
             "tolerance": Cell(tolerance),
-            "measured": Cell(measured[size], "{:.2f}".format),
+            "measured": Cell(float(runs.by_group_size("sparse_baseline")[size]), "{:.2f}".format),
         }
-        for size, (predicted, tolerance) in PREDICTED.items()
+        for size, (predicted, tolerance) in rules.PREDICTED.items()
     ]
     subject = "Mean final test accuracy (%) with the authors' D-PSGD on graph A at 53.8 %."
-    return Table.of(f"{subject} {describe_setting([row])}", lines)
+    return Table.of(f"{subject} {describe_runs(runs.curves('sparse_baseline'))}", lines)
 
 
 def sparsity_gains_table(root: Path) -> Table:
     """Return the small ResNet's gains over D-PSGD at each level of sparsity."""
-    results = load_study("sparsity").load(root, "mid")
-    al_dsgd = [row for row in results.rows if row.config.method == "aldsgd"]
-    by_place = {(wording.level_of(row.config), row.trial.comparison): row for row in al_dsgd}
-    lines: list[wording.Line] = []
-    for level in dict.fromkeys(level for level, _ in by_place):
-        authors, equal_terms = by_place[level, AUTHORS], by_place[level, EQUAL_TERMS]
+    log = _recorded_log("sparsity", root, "mid")
+    lines: list[Line] = []
+    for graph, gains in paired_gains(final_values(log), ["worst", "mean"]).groupby("graph", sort=False):
+        authors, equal_terms = (gains[gains["comparison"] == comparison] for comparison in (AUTHORS, EQUAL_TERMS))
         lines.append(
             {
-                "graphs": level,
-                "seeds": Cell(min(len(authors.runs), len(equal_terms.runs))),
-                AUTHORS: wording.difference(results.gain(authors, "worst")),
-                EQUAL_TERMS: wording.difference(results.gain(equal_terms, "worst")),
-                f"mean worker, {AUTHORS}": wording.difference(results.gain(authors, "mean")),
+                "graphs": level_name(str(graph)),
+                "seeds": Cell(min(len(authors), len(equal_terms))),
+                AUTHORS: GAIN.of(authors["worst"]),
+                EQUAL_TERMS: GAIN.of(equal_terms["worst"]),
+                f"mean worker, {AUTHORS}": GAIN.of(authors["mean"]),
             }
         )
     subject = "AL-DSGD on three graphs minus D-PSGD in percentage points, for the worst worker unless stated."
-    return Table.of(f"{subject} {_STATISTICS} {wording.setting(results)}", lines)
+    return table_of_lines(f"{subject} {_STATISTICS} {describe_setting(log)}", lines)
 
 
-def _final_gain(root: Path, *, name: str, worker: str) -> str:
-    return wording.signed(FullSizeRuns.load(root).gain(name, worker))
-
-
-def _late_gain_over_control(root: Path) -> str:
-    """Return AL-DSGD's worst worker minus the control's, in points, averaged over the last ten evaluations."""
-
-    def late_accuracy(run: Run) -> float:
-        return 100 * run.curve["worst_accuracy"].tail(10).mean()
-
-    return wording.signed(FullSizeRuns.load(root).difference("al_dsgd", "control", late_accuracy))
+def _gain(root: Path, name: str, worker: str, over: str = "", first_epoch: int = 200) -> str:
+    return GAIN.write(FullSizeRuns.load(root).gain(name, worker, over, (first_epoch, 200)))
 
 
 def _leads_by_seed(root: Path, *, last_epoch: int) -> str:
     """Return each seed's lead of AL-DSGD's mean worker over the baseline's, averaged over the evaluations."""
-
-    def accuracy(run: Run) -> float:
-        return 100 * run.curve.loc[run.curve["epoch"] <= last_epoch, "mean_accuracy"].mean()
-
-    both = FullSizeRuns.load(root).paired("al_dsgd", "baseline")
-    ours, baseline = (both.row(name).values(accuracy) for name in ("al_dsgd", "baseline"))
-    return listed(f"{ours[seed] - baseline[seed]:+z.2f}" for seed in sorted(ours))
+    return listed(f"{lead:+z.2f}" for lead in FullSizeRuns.load(root).gains("al_dsgd", epochs=(1, last_epoch)))
 
 
 def _lags(root: Path, *, name: str) -> str:
     """Return the averaged model minus the worst worker, in points, at each drop of the learning rate and at the end."""
-
-    def lag(epoch: int, run: Run) -> float:
-        row = run.curve.set_index("epoch").loc[epoch]
-        return 100 * (row["averaged_accuracy"] - row["worst_accuracy"])
-
-    runs = FullSizeRuns.load(root)
-    return listed(f"{runs.mean(name, partial(lag, epoch)):.1f}" for epoch in (100, 150, 200))
-
-
-def _leaders_verdict(root: Path) -> str:
-    return further_seeds.answer(further_seeds.LEADERS_QUESTION, MainSeeds.load(root)).outcome
+    points = FullSizeRuns.load(root).curves(name)
+    lags = 100 * (points["averaged"] - points["worst"]).groupby(points["epoch"]).mean()
+    return listed(f"{lags[epoch]:.1f}" for epoch in (100, 150, 200))
 
 
 def _describe_main_seeds(root: Path) -> str:
     """Return what the gains of AL-DSGD and of the control in `main_gains` are made from, for "These are ..."."""
-    results = pooled(load_study("main_result").load(root, "paper"))
-    counts = [gain.n for row in preregistered_rows(results).values() if (gain := results.gain(row, "worst"))]
-    return f"means over {span(counts)} seeds, with 95 % intervals" if max(counts, default=1) > 1 else "single runs"
+    counts = [len(FullSizeRuns.load(root).seeds("baseline", name)) for name in ("al_dsgd", "control")]
+    return f"means over {span(counts)} seeds, with 95 % intervals" if max(counts) > 1 else "single runs"
+
+
+def _leaders_verdict(root: Path) -> str:
+    return rules.apply(rules.FURTHER, FullSizeRuns.load(root))[rules.LEADERS_QUESTION].outcome
 
 
 NUMBERS: dict[str, Callable[[Path], str]] = {
@@ -175,9 +163,10 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "lag of the control": partial(_lags, name="control"),
     "leads": partial(_leads_by_seed, last_epoch=200),
     "early leads": partial(_leads_by_seed, last_epoch=100),
-    "gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="mean"),
-    "worst worker's gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="worst"),
-    "gain over MATCHA on the sparsest graph": partial(_final_gain, name="sparsest_on_matcha", worker="mean"),
-    "late gain over the control": _late_gain_over_control,
+    "gain at the upper end": partial(_gain, name="medium_al_dsgd", worker="mean"),
+    "worst worker's gain at the upper end": partial(_gain, name="medium_al_dsgd", worker="worst"),
+    "gain over MATCHA on the sparsest graph": partial(_gain, name="sparsest_on_matcha", worker="mean"),
+    # The last ten evaluations.
+    "late gain over the control": partial(_gain, name="al_dsgd", worker="worst", over="control", first_epoch=155),
     "comparisons with and without leaders": count_verdicts,
 }

@@ -19,8 +19,8 @@ from collections.abc import Iterator
 from aldsgd.graphs.paper import EXCHANGED
 from experiments.cli.study_command import main
 from experiments.report.paper import causes
+from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import ROTATING, on_graphs
-from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS_SCHEDULE, Trial
 from experiments.study.definition import Study
 
@@ -38,8 +38,8 @@ def trials(preset: str) -> Iterator[Trial]:
 
     dpsgd = CIFAR10[preset].but(method="dpsgd_released", graph="paper:100")
     connected = dpsgd.but(graph=dpsgd.graph + EXCHANGED)
-    yield Trial(causes.DPSGD, dpsgd, AUTHORS_SCHEDULE)
-    yield Trial(causes.CONNECTED, connected, AUTHORS_SCHEDULE, baseline=causes.DPSGD)
+    yield Trial("D-PSGD", dpsgd, AUTHORS_SCHEDULE)
+    yield Trial("D-PSGD, matchings exchanged", connected, AUTHORS_SCHEDULE, baseline="D-PSGD")
 
 
 STUDY = Study(

@@ -1,0 +1,88 @@
+"""The evaluations of our own studies, from which the report's tables compare methods across studies.
+
+``points`` has one row per run and evaluation. A diverged run has NaN at every epoch, and so has each mean with it.
+"""
+
+import math
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from aldsgd.logs import over_workers
+from aldsgd.records.listings import MissingRuns
+from aldsgd.support.statistics import Interval, by_seed, paired_by_seed
+from aldsgd.tables.cells import Estimate, scaled
+from aldsgd.tables.means import GAIN, Column
+from aldsgd.tables.run_log import make_log
+from aldsgd.tables.setting import listed, span
+from baselines.discovery import label_of
+from experiments.study.catalogue import load_log
+
+DPSGD, RELEASED, CONTROL = "D-PSGD", "D-PSGD (released schedule)", "D-PSGD, three graphs"
+ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
+#: A gain in points that says "better" or "worse" if its interval allows that.
+JUDGED_GAIN = replace(GAIN, better="higher")
+
+
+def evaluations(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the points of a full log, with the ``variant``: the name of a method, whatever its row is labelled."""
+    points = over_workers(log.assign(diverged=log.groupby("key")["diverged"].transform("any")))
+    variants = {key: label_of(run) for key, run in points.groupby("key")["run"].first().items()} if len(log) else {}
+    return points.assign(variant=points["key"].map(variants))
+
+
+def load_points(root: Path, study: str, preset: str | None = None) -> pd.DataFrame:
+    """Return the points of a study, by default at its largest preset. There are none if it was not run."""
+    try:
+        return evaluations(load_log(study, root, preset, full=True))
+    except MissingRuns:
+        return evaluations(make_log([]))
+
+
+def select(points: pd.DataFrame, **fields: Any) -> pd.DataFrame:
+    for name, value in fields.items():
+        points = points[points[name] == value] if len(points) else points
+    return points
+
+
+def values(points: pd.DataFrame, measure: str) -> dict[int, float]:
+    """Return seed -> a column after the last epoch, or with "area" the mean worker averaged over its curve.
+
+    Raises ConfigError if the points have several methods.
+    """
+    runs = points.groupby("key")
+    if measure == "area":
+        measured = points[points["on_curve"]].groupby("key")["mean"].mean(skipna=False)
+    else:
+        measured = runs[measure].last(skipna=False)
+    return by_seed(zip(runs["seed"].first().tolist(), measured.astype(float).tolist(), strict=True))
+
+
+def difference(ours: pd.DataFrame, theirs: pd.DataFrame, measure: str) -> Interval | None:
+    """Return one method minus another, paired by seed, or None if they share no seed."""
+    return paired_by_seed(values(ours, measure), values(theirs, measure))
+
+
+def minus(points: pd.DataFrame, ours: str, theirs: str, measure: str) -> Interval | None:
+    """Return the ``difference`` between two variants."""
+    return difference(select(points, variant=ours), select(points, variant=theirs), measure)
+
+
+def has_diverged(interval: Interval | None) -> bool:
+    return interval is not None and math.isnan(interval.mean)
+
+
+def cell_of(interval: Interval | None, column: Column = GAIN, unit: str = "") -> Estimate:
+    value = scaled(interval, column.scale)
+    text = "-" if value is None else "diverged" if has_diverged(value) else f"{column.write(value)} {unit}".rstrip()
+    return column.cell(value, text)
+
+
+def describe_briefly(points: pd.DataFrame) -> str:
+    """Return a text such as "CIFAR-10, small ResNet, 8 workers, 20 epochs, 5 seeds"."""
+    seeds = points.groupby(["study", "method"])["seed"].nunique()
+    counts = span(points["workers"], "worker"), span(points["epochs"], "epoch"), span(seeds, "seed")
+    subset = " (a subset)" * bool(points["train_images"].notna().any())
+    return ", ".join([listed(points["dataset"].unique()) + subset, listed(points["model"].unique()), *counts])
