@@ -165,6 +165,8 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "early leads": partial(_leads_by_seed, last_epoch=100),
     "gain at the upper end": partial(_gain, name="medium_al_dsgd", worker="mean"),
     "worst worker's gain at the upper end": partial(_gain, name="medium_al_dsgd", worker="worst"),
+    "gain on the sparse graph": partial(_gain, name="sparse_al_dsgd", worker="mean"),
+    "gain over MATCHA": partial(_gain, name="sparse_on_matcha", worker="mean"),
     "gain over MATCHA on the sparsest graph": partial(_gain, name="sparsest_on_matcha", worker="mean"),
     # The last ten evaluations.
     "late gain over the control": partial(_gain, name="al_dsgd", worker="worst", over="control", first_epoch=155),
