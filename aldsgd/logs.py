@@ -92,6 +92,9 @@ def _complete_runs(log: pd.DataFrame, path: str | Path) -> pd.DataFrame:
     lacks_values = log[["test_accuracy", "mean_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
     for row in log[(counts != log.evaluations * log.workers) | lacks_values].head(1).itertuples():
         raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted")
+    means = log.groupby([*RUN, "epoch"], sort=False).test_accuracy.transform("mean")
+    if ((means - log.mean_accuracy).abs().gt(1e-6) & ~log.diverged).any():
+        raise ValueError("its accuracies were rounded or edited, so that they no longer have their recorded means")
     if deleted := max(0, log.runs.max() - log.key.nunique()):
         warnings.warn(f"{deleted} of the {log.runs.max()} runs were deleted from {path}", stacklevel=3)
     return log.assign(missing_runs=log.missing_runs + deleted)
@@ -120,7 +123,7 @@ def _without_diverged_values(log: pd.DataFrame) -> pd.DataFrame:
 
 def last_epoch(log: pd.DataFrame) -> pd.DataFrame:
     """Return the rows of each run's last epoch."""
-    return _without_diverged_values(log[log.epoch == log.groupby("key").epoch.transform("max")])
+    return _without_diverged_values(log[log.epoch == log.groupby([*RUN, "key"], dropna=False).epoch.transform("max")])
 
 
 def curves(log: pd.DataFrame) -> pd.DataFrame:

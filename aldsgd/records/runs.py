@@ -194,14 +194,16 @@ class Run:
     @cached_property
     def has_diverged(self) -> np.ndarray:
         """For each evaluation, whether the run had diverged by then: its loss had exploded, or was not finite."""
-        extra = self.meta.get("extra", {})
-        diverged = ~np.isfinite(self.series(f"mean_{self.metrics[0]}"))
-        if "diverged" not in extra:  # early records do not say it
-            diverged |= ~np.isfinite(self.series("train_loss"))
-        elif extra["diverged"] is not None:
-            diverged |= self.series("step") > extra["diverged"]
+        (names, lines), step = self._lines, self.meta.get("extra", {}).get("diverged")
+        watched = [names.index(name) for name in ("train_loss", f"test_{self.metrics[0]}") if name in names]
+        # Only the text tells "nan" and "inf" from a blank cell, which is that of a worker that took no step.
+        rows = (line.split(",") for line in lines if "n" in line)
+        epochs = [int(row[names.index("epoch")]) for row in rows if any("n" in row[place] for place in watched)]
+        diverged = self.series("epoch") >= min(epochs, default=math.inf)
+        if step is not None:
+            diverged |= self.series("step") > step
             diverged[-1] = True  # in virtual time, the logged step is the mean over the workers
-        return np.logical_or.accumulate(diverged)
+        return diverged
 
     def series(self, column: str, *, on_curve: bool = False) -> np.ndarray:
         """Return a column of ``network``, or of ``curve``. Making a frame for each run would slow the tables down."""
