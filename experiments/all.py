@@ -4,7 +4,7 @@ A run that several experiments share is trained once. After Ctrl-C, --time-limit
 resumes from the checkpoints. A run that fails is reported at the end and does not stop the others.
 
 examples:
-  python -m experiments.all --paper --preset mid --data DIR --results my_results    the paper's six tables
+  python -m experiments.all --paper --preset mid --data DIR --results my_results    our six experiments
   python -m experiments.all --preset cpu --list        show the complete and missing runs, and the time needed
   python -m experiments.all --preset cpu --data DIR --results my_results
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
@@ -108,7 +108,9 @@ def summary(totals: Mapping[str, int], run_lists: Sequence[RunList], missing: Ru
 def main(session: Session) -> None:
     arguments = parser(__doc__, None, jobs=True)
     arguments.add_argument(
-        "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
+        "--paper",
+        action="store_true",
+        help="train only the runs of our six experiments' tables; --preset gives their size",
     )
     arguments.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="train only these, such as sparsity")
     add_list_options(arguments)

@@ -167,10 +167,9 @@ class Study(OldLoading):
         if self.is_listed:
             is_stored = preset in lists(folder, self.output)
             return listed_log(folder, f"{self.output}.{preset}", study=self.name) if is_stored else make_log([])
-        has_all_seeds = not selection.get("seeds")
+        plan, has_all_seeds = self.plan(preset, **selection), not selection.get("seeds")
         seeds = [*(self.extra_seeds(folder, preset) if has_all_seeds else ()), *further_seeds]
         apart = keys_apart(folders) if has_all_seeds and preset == "paper" else ()
-        plan = self.plan(preset, **selection)
         log = planned_log(plan, folders, seeds, full=full, apart=apart, study=self.name, preset=preset)
         if not log.empty and (log.test_accuracy.isna() & ~log.diverged).any():
             raise ConfigError(

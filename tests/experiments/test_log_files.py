@@ -1,6 +1,5 @@
 """A results folder has the log of each script that was run there, and a name means one study."""
 
-import json
 import os
 import shutil
 from concurrent.futures import ThreadPoolExecutor

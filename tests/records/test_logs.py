@@ -64,7 +64,9 @@ def test_gains_are_paired_by_seed_and_have_students_interval(log):
     gain = gains_of(log.sample(frac=1, random_state=0))
     assert (gain["method"], gain["seeds"], gain["diverged"]) == ("ours", 3, 0)
     assert (gain["mean"], gain["half_width"]) == pytest.approx(((low + high) / 2, (high - low) / 2))
-    assert gains_of(log[(log.method == "ours") | (log.seed != 2)])[["seeds", "mean"]].tolist() == pytest.approx([2, 0.025])
+    assert gains_of(log[(log.method == "ours") | (log.seed != 2)])[["seeds", "mean"]].tolist() == pytest.approx(
+        [2, 0.025]
+    )
     assert t_interval([0.1] * 3)[1] == 0 and math.isnan(t_interval([0.1])[1])
 
 
