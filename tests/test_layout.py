@@ -12,8 +12,7 @@ import networkx as nx
 import pytest
 
 from aldsgd.support.commands import registry
-from experiments.study.catalogue import studies_of
-from experiments.study.listed_study import ListedStudy
+from experiments.study.catalogue import study_named
 
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
@@ -22,6 +21,7 @@ FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 LAYERS = [
     ["aldsgd.support"],
     ["aldsgd.tracking", "aldsgd.support.pool"],
+    ["aldsgd.logs"],
     ["aldsgd.records"],
     ["aldsgd.files"],
     ["aldsgd.plots.widths", "aldsgd.plots.sheets", "aldsgd.plots.style_files"],
@@ -139,7 +139,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
-        declared = [study.output for study in studies_of(script.name) if not isinstance(study, ListedStudy)]
+        declared = [study.output for study in [study_named(script.name)] if not study.is_listed]
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}

@@ -32,10 +32,10 @@ from experiments.running.one_run import check
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
 from experiments.running.side_by_side import train_in_pool, work
-from experiments.shared.scales import CPU_CIFAR10, EVERY
+from experiments.settings import CPU
+from experiments.shared.scales import EVERY
 from experiments.studies.common.heterogeneous import spread_rates
-from experiments.study.catalogue import listed_study
-from experiments.study.listed_study import ListedStudy
+from experiments.study.catalogue import study_named, with_extended
 from tests.helpers import warm
 
 pytestmark = pytest.mark.long
@@ -50,11 +50,9 @@ def execution(root: Path) -> Execution:
 
 def plan(preset="smoke", seeds=None):
     """Return the runs of each study that ``experiments.all`` trains and that has a stored list."""
-    commands = {
-        name: [study] for name, (*_, study) in runner.select_commands().items() if isinstance(study, ListedStudy)
-    }
-    plans, _ = runner.plan_commands(commands, Namespace(preset=preset, seeds=seeds, link=None), "none")
-    return {run_list.name: run_list.runs for (run_list,) in plans.values()}
+    studies = [study for study in runner.select_studies() if study.is_listed]
+    run_lists, _ = runner.plan_studies(studies, Namespace(preset=preset, seeds=seeds, link=None), "none")
+    return {run_list.name.removesuffix("_extended"): run_list.runs for run_list in run_lists}
 
 
 def test_one_script_as_a_command(tmp_path):
@@ -158,7 +156,8 @@ def test_experiments_share_runs_and_labels_are_the_methods():
 def test_the_paper_preset_is_the_papers_setting():
     for name in ("convergence", "sparsity", "ablation", "baseline_audit", "non_iid", "heterogeneous"):
         for label, config in (
-            (run.trial.label, run.config) for run in listed_study(name).planned_runs("paper", seeds=[3])
+            (run.trial.label, run.config)
+            for run in with_extended(study_named(name))[-1].planned_runs("paper", seeds=[3])
         ):
             assert (config.dataset, config.model, config.epochs) == ("cifar10", "resnet50_narrow", 200), label
             assert config.lr_drops == ((100, 0.1), (150, 0.1)) and config.batch == 16 and config.weight_decay == 5e-4
@@ -219,7 +218,7 @@ def test_unequal_shards_grow_in_proportion():
 
 
 def test_rates_are_spread_over_two_decades_by_degree():
-    base = CPU_CIFAR10.but(lr=0.2)
+    base = CPU.but(lr=0.2)
     degrees = parse(base.graph, 8).degrees
     up, down = spread_rates(base, True), spread_rates(base, False)
     assert sorted(up) == sorted(down) and max(up) / min(up) == pytest.approx(100)

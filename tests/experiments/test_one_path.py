@@ -16,8 +16,8 @@ from aldsgd.records.store import RunStore
 from experiments import ablation, convergence, main_result, paper_grid, sparsity
 from experiments import all as all_command
 from experiments.cli.run_lists import plan_command
-from experiments.shared.scales import MID
-from experiments.study.catalogue import paper_studies, recorded_studies, study_named
+from experiments.settings import MID
+from experiments.study.catalogue import load_log, paper_studies, recorded_studies, study_named
 from experiments.study.changing import with_epochs
 from figures import all as all_figures
 from tests.helpers.calling import call
@@ -25,6 +25,7 @@ from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
 ROOT = Path(__file__).parents[2]
+RESULTS = ROOT / "results"
 SIX = paper_studies()
 SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--results", "mine")
 OWN_METHOD = """
@@ -62,10 +63,11 @@ def test_all_plans_the_six_tables_first():
         return [line.split()[0] for line in out.splitlines() if " 0 of " in line], out
 
     outputs = [study.output for study in SIX]
-    assert listed()[0][:7] == [*outputs, "published"]
+    assert listed()[0][:7] == [*outputs, "main_result_extended"]
     studies, out = listed("--paper")
     assert studies == outputs and "167 runs to train" in out
-    assert listed("--only", "sparsity")[0] == ["paper_sparsity", "sparsity"]
+    assert listed("--only", "sparsity")[0] == ["paper_sparsity"]
+    assert listed("--only", "sparsity_extended", "paper_sparsity")[0] == ["paper_sparsity", "sparsity_extended"]
     assert call(all_command, "--paper", "--only", "momentum").refused
 
 
@@ -85,13 +87,15 @@ def test_the_runs_of_the_grid_give_the_six_tables_and_figures(capsys):
 def test_a_few_shared_runs_do_not_make_a_study_recorded():
     for trial in list(main_result.trials("paper"))[:3]:
         write_run(Path("mine"), trial.config, [0.5] * 8)
-    assert sparsity.STUDY.load("mine").has_runs
+    assert not load_log("sparsity", "mine").empty
     assert recorded_studies("mine") == [main_result.STUDY]
 
 
-def test_the_name_of_an_extended_study_points_to_the_papers_table(capsys):
-    assert paper_tables.main(["--table", "sparsity"]) == 0
-    assert "paper_sparsity" in capsys.readouterr().out.splitlines()[0]
+def test_a_scripts_name_gives_its_own_table():
+    own, old_name, extended = map(
+        paper_tables.render, ("sparsity", "paper_sparsity", "sparsity_extended"), [RESULTS] * 3
+    )
+    assert own == old_name and "small ResNet" in own and "small CNN" in extended
 
 
 @pytest.mark.parametrize("script", [main_result, convergence, ablation])
@@ -105,7 +109,7 @@ def test_a_custom_method_with_an_option_gets_a_row_and_a_curve_beside_dpsgd(scri
         texts.extend(each.get_text() for each in figure.findobj(lambda artist: hasattr(artist, "get_text")))
         return []
 
-    monkeypatch.setattr("figures.style.save", read_figure)
+    monkeypatch.setattr("aldsgd.plots.style.save", read_figure)
     ended = run_study(script, *SMOKE, "--methods", f"{module}:Damped", "--cautious")
     assert ended.code == 0 and "cautious = True" in ended.out, ended.err
     assert all(f"| {label}" in ended.out and label in " ".join(texts) for label in ("D-PSGD", "Damped"))
@@ -153,5 +157,5 @@ def test_printing_a_recorded_table_imports_nothing_that_trains(monkeypatch):
     command = [sys.executable, "-X", "importtime", "-m", "experiments.main_result", "--preset", "paper", "--show"]
     done = subprocess.run(command, capture_output=True, text=True)
     imported = set(re.findall(r"(?m)^import time:.*\| +(\S+)$", done.stderr))
-    assert done.returncode == 0 and "experiments.study.results" in imported
+    assert done.returncode == 0 and "aldsgd.logs" in imported
     assert imported.isdisjoint({"torch", "experiments.running.runner", "aldsgd.records.writer", "aldsgd.theory"})

@@ -54,15 +54,15 @@ def test_a_script_stores_the_runs_of_its_table_and_details_adds_the_extended_stu
     assert run_study(main_result, *SMOKE, "--results", tmp_path).code == 0
     assert {run.key for run in RunStore(tmp_path).runs()} == own and listed_names(tmp_path) == ["main_result"]
     assert run_study(main_result, *SMOKE, "--results", tmp_path, "--details").code == 0
-    extended = {entry["key"] for entry in read_experiment(tmp_path, "published")["runs"]}
+    extended = {entry["key"] for entry in read_experiment(tmp_path, "main_result_extended")["runs"]}
     assert {run.key for run in RunStore(tmp_path).runs()} == own | extended > own
 
 
 @pytest.mark.parametrize(
     "name, command",
     [
-        ("sparsity", "experiments.sparsity --preset mid --details --results"),
-        ("published", "experiments.main_result --preset mid --details --results"),
+        ("sparsity_extended", "experiments.sparsity --preset mid --details --results"),
+        ("main_result_extended", "experiments.main_result --preset mid --details --results"),
         ("paper_sparsity", "experiments.sparsity --preset mid --results"),
         ("main_result", "experiments.main_result --preset mid --results"),
     ],

@@ -398,7 +398,7 @@ for name in MODULES:
         runpy.run_module(name, run_name="__main__")
     except SystemExit as ended:
         print("ended", ended.code, name)
-print(*{"torch", "matplotlib", "networkx", "pandas"} & {*sys.modules})
+print(*{"torch", "matplotlib", "networkx"} & {*sys.modules})
 """
 
 

@@ -11,8 +11,8 @@ import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support import commands, console
-from experiments.all import select_commands
-from experiments.study.catalogue import load_study
+from experiments.all import select_studies
+from experiments.study.catalogue import study_named
 from figures import all as all_figures
 from tests.helpers.listings import listing
 from tests.helpers.recorded_tables import network_row
@@ -72,18 +72,18 @@ WITHOUT_FIGURE = listing("study").replace('["figures.paper.ablation"]', "[]")
 
 @pytest.mark.parametrize("larger", [listing("study"), WITHOUT_FIGURE], indirect=True, ids=["docs", "general figure"])
 def test_a_new_study_needs_one_file(larger, tmp_path):
-    assert select_commands(["larger"]) == {"larger": [larger.STUDY]}
+    assert select_studies(["larger"]) == [larger.STUDY]
     ended = run_study(larger, "--preset", "smoke", "--results", tmp_path / "mine", "--quiet")
     rows = [line for line in ended.out.splitlines() if line.startswith("|")]
     assert "learning rate 0.1 and 0.2" in ended.out and "twice the learning rate" in rows[-1], ended.err
-    assert (tmp_path / "mine" / "larger_smoke.pdf").is_file()
+    assert all((tmp_path / "mine" / f"larger.smoke.{suffix}").is_file() for suffix in ("pdf", "csv"))
     assert "\n".join(rows) in paper_tables.render("all", tmp_path / "mine")
     assert tmp_path / "out" / "larger.pdf" in all_figures.draw(tmp_path / "mine", tmp_path / "out")
 
 
 @pytest.mark.parametrize("larger", [CONFIGURATIONS], indirect=True, ids=["configurations"])
 def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
-    assert "larger" in select_commands()
+    assert "larger" in [study.name for study in select_studies()]
     assert "  larger                is a larger one better?" in console.listed()
     store, entries = RunStore(tmp_path), []
     for seed in (0, 1):
@@ -104,7 +104,7 @@ def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
 @pytest.mark.parametrize("larger", [CONFIGURATIONS], indirect=True, ids=["configurations"])
 def test_a_study_of_configurations_runs_with_other_workers(larger, tmp_path):
     options = "--preset", "smoke", "--seeds", 0, "--workers", 4, "--quiet", "--results", tmp_path / "mine"
-    script = SimpleNamespace(STUDY=load_study("larger"), __name__="larger", __doc__="")
+    script = SimpleNamespace(STUDY=study_named("larger"), __name__="larger", __doc__="")
     ended = run_study(script, *options)
     assert ended.code == 0 and "| lr 0.2" in ended.out, ended.err
     assert [run.config["workers"] for run in RunStore(tmp_path / "mine").runs()] == [4, 4]

@@ -12,7 +12,7 @@ from experiments.cli import output
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
 from experiments.cli.study_training import runs_to_store
-from experiments.study.catalogue import load_study, studies_of
+from experiments.study.catalogue import study_named
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -78,7 +78,7 @@ def here(tmp_path, monkeypatch):
 
 def request_of(line):
     name, *words = line.split()
-    return read_request(load_study(name), make_parser(load_study(name), name, words).parse_args(words))
+    return read_request(study_named(name), make_parser(study_named(name), name, words).parse_args(words))
 
 
 @pytest.mark.parametrize(("line", "expected"), (DOCUMENTED | OTHERS).items())
@@ -129,8 +129,8 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     assert ended.code == 0 and files(Path("results")) == recorded, ended.err
     assert [run.config["p1"] for run in RunStore("my_results").runs()] == [0.1, 0.1]
     request = request_of(" ".join(map(str, ["main_result", *options, "--lambda-n 0.1 --seeds 0 --show"])))
-    rows = request.load(request.changes.points[0]).rows
-    assert [row.borrowed for row in rows] == [row.config.method != "aldsgd" for row in rows]
+    log = request.log(request.changes.points[0])
+    assert log.borrowed.equals(log.algorithm != "aldsgd") and log.borrowed.any()
     assert "0.2 (project's runs)" in ended.out
 
 
@@ -143,16 +143,16 @@ def test_a_named_folder_is_never_mixed_with_the_recorded_runs():
     trial, _ = convergence.STUDY.plan("mid")[0]
     write_run(Path("my_results"), trial.config, [0.5] * 8)
     named = request_of("convergence --preset mid --results my_results --show")
-    assert len(named.load(named.changes.typed)) == 1
+    assert named.log({}).key.nunique() == 1
     unnamed = request_of("convergence --preset mid --show")
-    results = unnamed.load(unnamed.changes.typed)
-    assert not results.num_missing and all("my_results" not in str(run.file) for *_, run in results)
+    log = unnamed.log({}, full=True)
+    assert not log.missing_runs.any() and all("my_results" not in str(run.file) for run in log.run)
 
 
 def test_a_seed_that_one_of_the_six_scripts_has_listed_counts_for_all():
     assert run_study(main_result, "--preset", "smoke", "--seeds", 77, "--results", "mine", "--quiet").code == 0
     assert convergence.STUDY.extra_seeds("mine", "smoke") == [77]
-    assert studies_of("replication")[0].extra_seeds("mine", "smoke") == []
+    assert study_named("replication").extra_seeds("mine", "smoke") == []
 
 
 SHOW = """

@@ -29,8 +29,8 @@ PAGE_TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full
 
 @cache
 def script_modules():
-    """Import the script of every study, and return it by the name under which its results are stored."""
-    return {script.listed_as: import_module(script.module) for script in registry().values() if is_study(script)}
+    """Import the script of every study, and return it by its name."""
+    return {script.name: import_module(script.module) for script in registry().values() if is_study(script)}
 
 
 def run_study(script, *arguments) -> Ended:

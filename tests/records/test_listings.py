@@ -25,7 +25,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
 from experiments.cli.run_lists import plan_command
 from experiments.running.configuration import RunConfig
-from experiments.study.catalogue import listed_study
+from experiments.study.catalogue import study_named
 from tests.helpers.stored_runs import CONFIG, record
 
 
@@ -136,7 +136,7 @@ def test_presets_are_listed_side_by_side_and_the_larger_is_shown(tmp_path, prese
 
 def write_lists(entries, store, preset):
     for name, runs in entries.items():
-        (declared,) = plan_command([listed_study(name)], preset, str(store.root), seeds=[0])
+        (declared,) = plan_command([study_named(name)], preset, str(store.root), seeds=[0])
         replace(declared, runs=runs).write(str(store.root))
 
 

@@ -14,7 +14,7 @@ from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError
 from experiments.report.comparison import compared
 from experiments.report.selections import rows_of
-from experiments.study.listed import results_of
+from experiments.study.log import listed_log
 from experiments.tools.pack import add, pack
 from tests.helpers.permissions import as_ordinary_user
 from tests.helpers.shared_results import finish
@@ -104,12 +104,9 @@ def test_samples_may_depend_on_the_seed(tmp_path, changes):
 def test_runs_on_different_data_are_neither_paired_nor_averaged(tmp_path):
     runs = [finish(tmp_path, CONFIG | {"method": method}, method[0] * 16) for method in METHODS.values()]
     write_experiment(tmp_path, "quickstart", "cpu", [(run.config["method"], 0, run.config) for run in runs])
-    one, other = (results_of([(run.config["method"], 0, run)]) for run in runs)
     for combine in (
         lambda: load_experiment(tmp_path, "quickstart"),
-        lambda: one.less(other, "mean"),
-        lambda: one.minus(other, "mean"),
-        lambda: results_of(("both", seed, run) for seed, run in enumerate(runs)).interval("mean"),
+        lambda: listed_log(tmp_path, "quickstart"),
         lambda: compared(rows_of(runs)),
     ):
         with pytest.raises(ConfigError, match="trained on different data"):
