@@ -31,8 +31,6 @@ def plot_function(study: Study) -> style.Plot:
 
 def save_figures(study: Study, log: pd.DataFrame, stem: Path, width: float = PAGE_WIDTH) -> list[Path]:
     """Draw a log of a study, which may have changed settings, and return the files written."""
-    if not hasattr(general := import_module("figures.general"), "plot_study") and study.is_listed:  # temporary
-        return general.save(study, log, stem, width)
     return style.draw(plot_function(study), getattr(log, "log", log), stem, width)
 
 
@@ -60,6 +58,4 @@ def draw_functions(study: Study, preset: str = "") -> list[Draw]:
     """Return the functions that draw a study. Those that read the folder themselves have no choice of preset."""
     if functions := [module.draw for module in map(import_module, study.figures) if hasattr(module, "draw")]:
         return [] if preset else functions
-    if not hasattr(general := import_module("figures.general"), "plot_study") and not study.figures:  # temporary
-        return [partial(general.draw, study, preset=preset)]
     return [partial(draw_study, study, preset=preset)]

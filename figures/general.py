@@ -5,116 +5,133 @@ Otherwise each column gets a panel.
 """
 
 import math
+import re
 from collections.abc import Mapping, Sequence
-from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.ticker import FixedLocator, ScalarFormatter
+from matplotlib.ticker import FixedLocator, LogLocator, ScalarFormatter
 
+from aldsgd.plots import palette, style
+from aldsgd.plots.sheets import SMALLEST, figure_size
 from aldsgd.support.statistics import Interval
-from aldsgd.tables.cells import Cell, Estimate, Table
-from experiments.report.captions import spoken
-from experiments.report.columns import ENDS, filled, methods
-from experiments.report.runs import require_runs
+from aldsgd.tables.cells import Cell, Estimate, Table, is_heading
+from aldsgd.tables.setting import describe_setting
+from aldsgd.tables.words import CONDITIONS, SPOKEN, without_folder
+from experiments.report.study_table import ENDS, by_label, methods, study_runs
 from experiments.report.tables.searches import chosen
 from experiments.study.definition import Study
-from experiments.study.results import Results
-from figures import style
-from figures.common import beyond, finish
 
 MOST_ACROSS = 4
 #: Inches for a line of text, and for the ticks and the space around a panel.
 LINE_HEIGHT, PANEL_MARGIN = 0.115, 0.4
 #: Positive values that span more than this factor get a logarithmic axis.
 LOG_SPAN = 30
-NO_METHOD = style.Look(style.INK, "o", "-", 4.5)
-
-
-class Point(NamedTuple):
-    label: str
-    interval: Interval
+NO_METHOD = palette.Look(style.INK, "o", "-")
 
 
 class Panel(NamedTuple):
-    """``axis`` says what the values are, and ``points`` has them by the name that stands beside their line."""
+    """``axis`` says what the values are. ``points`` has each row, value and text by the name beside its line."""
 
     title: str
     axis: str
-    points: Mapping[str, Point]
+    points: Mapping[str, tuple[str, Interval, str]]
     is_difference: bool
+
+
+def spoken(name: str) -> str:
+    """Return what a reader calls a condition or a label, of which each part is known by itself."""
+
+    def part(text: str) -> str:
+        number = re.search(r"[\d.]+$", text)
+        known = CONDITIONS.get(re.sub(r"[\d.]+$", "N", text))
+        return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, without_folder(text))
+
+    return ", ".join(map(part, name.split(", ")))
 
 
 def _interval(cell: Cell | str) -> Interval | None:
     value = cell.value if isinstance(cell, Cell) else None
+    if value is None and "diverged" in str(cell):
+        value = math.nan
     return value if value is None or isinstance(value, Interval) else Interval(value, math.nan, 1)
+
+
+def _row_names(table: Table) -> list[str]:
+    """Return the first cell of each row. If that is not enough, its block or its second cell follows."""
+    first, block = [], ""
+    for line in table.text[1:]:
+        block = line[0].strip("*") if is_heading(line) else block
+        first.append((line[0], block or f"{table.text[0][1]}: {line[1]}"))
+    is_enough = len({name for name, _ in first}) == len(first)
+    return [name if is_enough else f"{name}, {more}" for name, more in first]
 
 
 def _by_column(table: Table) -> list[Panel]:
     """Return a panel for each plotted column. If a column has both levels and differences, it shows the differences."""
-    names = table.row_names
-    if not table.rows.iloc[:, 0].astype(str).is_unique:
-        names = [f"{first}, {table.text[0][1]}: {second}" for first, second, *_ in table.text[1:]]
-    panels = []
-    for title in table.plotted:
-        cells = {name: cell for name, cell in zip(names, table.rows[title], strict=True) if _interval(cell)}
+    panels, names = [], _row_names(table)
+    for heading in table.plotted:
+        cells = {name: cell for name, cell in zip(names, table.rows[heading], strict=True) if _interval(cell)}
         differences = {name: cell for name, cell in cells.items() if isinstance(cell, Estimate) and cell.is_difference}
         unit = getattr(next(iter((differences or cells).values())), "unit", "")
         points = {
-            name: Point(name, value) for name, cell in (differences or cells).items() if (value := _interval(cell))
+            name: (name, value, str(cell))
+            for name, cell in (differences or cells).items()
+            if (value := _interval(cell))
         }
-        heading = table.heading(title)
         panels.append(Panel(heading if unit else "", unit or heading, points, bool(differences)))
     return panels
 
 
-def _by_condition(column: Panel, results: Results) -> list[Panel]:
+def _by_condition(column: Panel, rows: pd.DataFrame) -> list[Panel]:
     """Split a column's panel by the conditions of its rows. Return nothing if most lines would then be empty."""
     panels, axis = [], ": ".join(filter(None, (column.title, column.axis)))
-    for part in results.conditions:
-        pieces = {label: label.split(", ") for label in part.labels}
-        shared = [piece for piece in pieces[part.labels[0]][1:] if all(piece in own for own in pieces.values())]
+    for _, part in rows.groupby("condition"):
+        pieces = {label: label.split(", ") for label in part["method"]}
+        shared = [piece for piece in next(iter(pieces.values()))[1:] if all(piece in own for own in pieces.values())]
         points = {
             ", ".join(piece for piece in own if piece not in shared): column.points[label]
             for label, own in pieces.items()
             if label in column.points
         }
-        title = spoken(max(", ".join(shared), part.rows[0].comparison, key=len)).replace(" = ", "\xa0=\xa0")
-        panels.append(Panel(title, axis, points, column.is_difference))
+        title = spoken(max(", ".join(shared), part["comparison"].iloc[0], key=len)).replace(" = ", "\xa0=\xa0")
+        panels.append(Panel(title if len(part) > 1 else "", axis, points, column.is_difference))
     names = {name for panel in panels for name in panel.points}
     is_whole = sum(len(panel.points) for panel in panels) == len(column.points)
     is_dense = len(names) > 1 and len(column.points) >= 0.45 * len(names) * len(panels)
-    has_titles = all(panel.title for panel in panels) and all(len(part.rows) > 1 for part in results.conditions)
-    return panels if len(panels) > 1 and is_whole and is_dense and has_titles else []
+    return panels if len(panels) > 1 and is_whole and is_dense and all(panel.title for panel in panels) else []
 
 
 def _scale_axis(axes: Axes, column: Panel) -> None:
     """Choose a scale on which a few large values do not squeeze the others."""
-    means = np.array([point.interval.mean for point in column.points.values()])
+    means = np.array([interval.mean for _, interval, _ in column.points.values()])
     sizes = np.abs(means[np.isfinite(means) & (means != 0)])
     if column.axis == "points" and len(sizes) and sizes.max() > 10 * max(1, np.median(sizes)):
         axes.set_xscale("asinh", linear_width=2)
-        axes.xaxis.set_major_locator(FixedLocator([-30, -5, 0, 5, 30]))
-        axes.xaxis.set_major_formatter(ScalarFormatter())
-        axes.minorticks_off()
+        axes.xaxis.set(major_locator=FixedLocator([-30, -5, 0, 5, 30]), major_formatter=ScalarFormatter())
     elif not column.title and len(sizes) and not (means < 0).any() and sizes.max() > LOG_SPAN * sizes.min():
-        style.plain_log(axes, subs=(1,))
+        axes.set_xscale("log")
+        axes.xaxis.set_major_locator(LogLocator(10, numticks=4))
+        axes.xaxis.set_major_formatter(lambda x, _: f"{x / 1000:g}k" if x >= 1000 else f"{x:g}")
     else:
         axes.locator_params(axis="x", nbins=3)
+    axes.minorticks_off()
 
 
-def _plot_panel(axes: Axes, panel: Panel, names: Sequence[str], looks: Mapping[str, style.Look]) -> None:
+def _plot_panel(axes: Axes, panel: Panel, names: Sequence[str], looks: Mapping[str, palette.Look]) -> None:
     if panel.is_difference:
         axes.axvline(0, color="0.4", linewidth=0.6)
-    for name, (label, interval) in panel.points.items():
-        place, (color, marker, _, size) = names.index(name), looks.get(label, NO_METHOD)
+    for name, (label, interval, text) in panel.points.items():
+        place, (color, marker, _) = names.index(name), looks.get(label, NO_METHOD)
         if not math.isfinite(interval.mean) or (interval.mean == 0 and axes.get_xscale() == "log"):
-            beyond(axes, place, f"{interval.mean:g}", color)
+            where = {"transform": axes.get_yaxis_transform(), "va": "center", "fontsize": style.small()}
+            axes.text(0.03, place, text, color=color, **where)
         else:
             error = interval.half_width if math.isfinite(interval.half_width) else None
-            axes.errorbar(interval.mean, place, xerr=error, color=color, marker=marker, markersize=size, elinewidth=1.1)
+            axes.errorbar(interval.mean, place, xerr=error, color=color, marker=marker, markersize=4.5, elinewidth=1.1)
 
 
 def _height(texts: Sequence[str]) -> float:
@@ -122,21 +139,25 @@ def _height(texts: Sequence[str]) -> float:
     return 0.04 + LINE_HEIGHT * max(text.count("\n") + 1 for text in texts)
 
 
-def plot(table: Table, results: Results) -> Figure:
-    """Return the figure of a table that has at least one column to plot, given its runs."""
+def plot(table: Table, log: pd.DataFrame) -> Figure:
+    """Return the figure of a table that has at least one column to plot, given its log."""
     columns = _by_column(table)
-    conditions = _by_condition(columns[0], results)
+    # Only a full log has conditions and variants.
+    rows = (study_runs(log) if "run" in log else log.assign(condition=0, variant=log["method"])).drop_duplicates(
+        "method"
+    )
+    conditions = _by_condition(columns[0], rows)
     panels = conditions or columns
     names = list(dict.fromkeys(name for panel in panels for name in panel.points))
     if not conditions:  # keep the order of the table, also of rows that the first panel lacks
-        names = list(dict.fromkeys([*(name for name in table.row_names if name in names), *names]))
-    labels = [style.wrapped(spoken(name), style.SMALLEST, 1.5 if style.narrow() else 2.8) for name in names]
-    looks = {row.label: style.look(row.variant) for row in results.recorded_rows}
+        names = list(dict.fromkeys([*(name for name in _row_names(table) if name in names), *names]))
+    labels = [style.wrapped(spoken(name), SMALLEST, 1.5 if style.narrow() else 2.8) for name in names]
+    looks = dict(zip(rows["method"], rows["variant"].map(palette.looks(rows, "variant")), strict=True))
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
     across = math.ceil(len(panels) / down)
     letters = max(len(line) for label in labels for line in label.split("\n"))
-    width = (style.figure_size(1)[0] - letters * 0.62 * style.small() / 72) / across - 0.1
+    width = (figure_size(1)[0] - letters * 0.62 * style.small() / 72) / across - 0.1
     titles = [style.wrapped(style.verbatim(panel.title), style.small(8), width) for panel in panels]
     axis_labels = [style.wrapped(style.verbatim(panel.axis), style.small(8), width) for panel in panels]
     height = PANEL_MARGIN + (len(names) + 1) * _height(labels) + _height(titles) + _height(axis_labels)
@@ -154,29 +175,18 @@ def plot(table: Table, results: Results) -> Figure:
         axes.set_ylim(len(names) - 0.4, -0.6)
     for axes in grid.flat[len(panels) :]:
         axes.remove()
-    finish(fig, results, note=style.verbatim(f"{table.title}\nthe values are those of the table {results.name}"))
-    if any(axes.get_xscale() == "asinh" for axes in fig.axes):
-        style.caption(fig, "large differences are on a logarithmic scale")
-    return fig
+    is_warped = any(axes.get_xscale() == "asinh" for axes in fig.axes)
+    drawn = [(panel.title, panel.axis, row, value) for panel in panels for row, value, _ in panel.points.values()]
+    source = [{"panel": title, "quantity": axis, "method": row, **vars(value)} for title, axis, row, value in drawn]
+    subject = f"The means of the table {table.title or 'of this study'}, with their 95 % intervals."
+    warped = "Large differences are on a logarithmic scale." * is_warped
+    return style.describe(fig, pd.DataFrame(source), subject, describe_setting(log), warped)
 
 
-def table_to_plot(study: Study, results: Results) -> tuple[Table, Results]:
-    """Return the study's table and its rows. If it has nothing to plot, return the final accuracies instead."""
-    if study.table is not methods and (table := study.table(results)).plotted:
-        return table, results
-    if results.field("validation") != [None]:  # a search has hundreds of rows, and what it chose is of interest
-        best = set(chosen(results).values())
-        results = results.where(lambda row: row.label in best)
-    return filled(results, ENDS, ""), results
-
-
-def save(study: Study, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
-    with style.sheet(width):
-        return style.save(plot(*table_to_plot(study, results)), stem)
-
-
-def draw(study: Study, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
-    """Draw a study from a results folder, and return the files written. Raises MissingRuns if it has no run."""
-    recorded = study.load(results, preset or None)
-    require_runs(recorded)
-    return save(study, recorded, out / (f"{study.output}.{preset}" if preset else study.output), width)
+def plot_study(study: Study, log: pd.DataFrame) -> Figure:
+    """Return the figure of a study's table. If that has nothing to plot, show the final accuracies instead."""
+    if study.table is not methods and (table := study.table(log)).plotted:
+        return plot(table, log)
+    if "validation" in log and log["validation"].notna().any():  # of a search's many rows, its choices are of interest
+        log = log[log["label"].isin(chosen(log).values())]
+    return plot(by_label(ENDS)(log), log)

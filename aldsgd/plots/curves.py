@@ -1,83 +1,100 @@
-"""The curves of several methods in one figure: their looks, their values over the seeds, and notes on them."""
+"""The figure of any comparison: each method's mean over the seeds, against epochs, bytes, time or a setting."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 
 import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.transforms import ScaledTranslation
 
-from aldsgd.plots import source_data, style
-from aldsgd.plots.looks import SPARE, Look, looks
-from aldsgd.records.runs import Run
+from aldsgd.logs import over_seeds
+from aldsgd.plots import seeds, style
+from aldsgd.plots.palette import Look
 from aldsgd.support.errors import amount
-from aldsgd.tables.curves import Quantity, curve
-from aldsgd.tables.headings import MODELS
-from aldsgd.tables.words import graph_letters, without_folder
 
 #: Of more curves than this, only so many have a colour and a name. The others are grey, and none has an interval.
-MOST_LOOKS = len(SPARE)
+MOST_LOOKS = 12
+#: A curve of more points has a band and about six markers. With fewer, each point has a bar.
+FEW_POINTS = 8
+#: The bars of all methods share this width in points, so that they do not hide each other.
+_DODGE = 12
+_GREY = Look(style.ASIDE, ".", "-")
 
 
-def curve_looks(
-    labels: Sequence[str], configs: Mapping[str, Mapping] | None = None, most_looks: int = MOST_LOOKS
-) -> tuple[dict[str, Look], dict[str, Look]]:
-    """Return the look of each curve, and that of each entry of the legend."""
-    named = [labels[i] for i in np.linspace(0, len(labels) - 1, min(len(labels), most_looks)).round().astype(int)]
-    own, grey = looks(named, configs), Look(style.ASIDE, ".", "-", 2)
-    if len({look.color for look in own.values()}) < len(own) <= len(SPARE):  # related methods share a colour
-        own = {label: own[label]._replace(color=color) for label, color in zip(named, SPARE, strict=False)}
-    others = {amount(len(labels) - len(named), "other run"): grey} if len(named) < len(labels) else {}
-    return dict.fromkeys(labels, grey) | own, own | others
+def draw_curves(axes: Axes, values: pd.DataFrame, looks: Mapping[str, Look], *, spans_seeds: bool = False) -> None:
+    """Draw each method's mean ``value`` against ``x``. A point at which any seed has no value is a gap.
+
+    The interval is Student's, or with ``spans_seeds`` a band from the lowest to the highest seed. A method without a
+    look is grey.
+    """
+    points = over_seeds(values, "value", ["method", "x"])
+    points = points.assign(low=points["mean"] - points["half_width"], high=points["mean"] + points["half_width"])
+    if spans_seeds:
+        extremes = values.groupby(["method", "x"], sort=False)["value"].agg(["min", "max"], skipna=False)
+        points[["low", "high"]] = extremes.to_numpy()
+    elif values["quantity"].iloc[0].endswith("(%)"):  # an interval over two seeds can exceed what an accuracy can be
+        points[["low", "high"]] = points[["low", "high"]].clip(0, 100)
+    methods = points.groupby("method", sort=False)
+    has_bars = methods.size().max() <= FEW_POINTS and not spans_seeds
+    for index, (method, own) in enumerate(methods):
+        x, mean, low, high = own.sort_values("x")[["x", "mean", "low", "high"]].to_numpy(dtype=float).T
+        look = looks.get(str(method), _GREY)._asdict() | {"markersize": 4, "zorder": 2 + (method in looks)}
+        if len(methods) > MOST_LOOKS:
+            axes.plot(x, mean, **look, linewidth=0.6)
+        elif has_bars:
+            bars = axes.errorbar(x, mean, [mean - low, high - mean], **look, linewidth=1, elinewidth=0.8)
+            shift = min(_DODGE / len(methods), 6) * (index - (len(methods) - 1) / 2)
+            for artist in bars.get_children():  # only now, so that the limits of the axes follow from the data alone
+                artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
+            axes.margins(x=0.12)
+        else:
+            step = max(1, len(x) // 6)
+            axes.fill_between(x, low, high, color=look["color"], alpha=0.15, linewidth=0)
+            axes.plot(x, mean, **look, markevery=(index % 11 * step // 11, step))
 
 
-def aligned_curves(runs: Mapping[int, Run], column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
-    """Return the points at which some seed was evaluated, as far as all seeds go, and each seed's values there."""
-    curves = [curve(run, column, axis) for run in runs.values()]
-    x = np.unique(np.concatenate([costs for costs, _ in curves]))
-    start, end = max(costs[0] for costs, _ in curves), min(costs[-1] for costs, _ in curves)
-    x = x[(start <= x) & (x <= end)] if start <= end else x[:1]
-    return x, np.array([np.interp(x, costs, values, left=np.nan) for costs, values in curves])
+def plot_curves(
+    values: pd.DataFrame,
+    looks: Mapping[str, Look],
+    *sentences: str,
+    columns: int = 3,
+    is_shared: bool = False,
+    bands: tuple[str, ...] = (),
+) -> Figure:
+    """Return a figure with a panel for each title, in the order of the frame.
 
-
-def record_source(
-    axes: Axes,
-    label: str,
-    runs: Mapping[int, Run],
-    quantity: Quantity,
-    title: str,
-    position: dict[str, np.ndarray],
-    by_seed: np.ndarray,
-) -> None:
-    ((along, x),) = position.items()
-    record = next(iter(runs.values())).config
-    described = {
-        "quantity": quantity.label,
-        "dataset": without_folder(record["dataset"]),
-        "method": label,
-        "graphs": graph_letters(record),
-        "worker": title if title in MODELS else "all",
-    }
-    source_data.record(
-        axes,
-        (
-            described | {"seed": seed, along: at, "value": quantity.unit.scale * value}
-            for seed, values in zip(runs, by_seed, strict=True)
-            for at, value in zip(x, values, strict=True)
-        ),
-    )
-
-
-def tested_on(runs: Iterable[Run]) -> str:
-    """What the tests of the curves took, where the end was tested on more; nothing where all took the same."""
-    told = dict.fromkeys(f"{run.config['interim_images']:,}" for run in runs if len(run.curve) < len(run.network))
-    counts = " and ".join(told)
-    return (
-        f"curves are evaluated on {counts} test images; the final evaluation on all images is not drawn"
-        if counts
-        else ""
-    )
-
-
-def diverged(ends: Iterable[tuple[str, float]]) -> str:
-    """Which curves no axis shows to their end, since that is no number; nothing where there is none."""
-    names = dict.fromkeys(style.verbatim(name) for name, end in ends if not np.isfinite(end))
-    return f"diverged, and not drawn from there: {', '.join(names)}" if names else ""
+    Args:
+        values: A row for each point of each run, with ``title``, ``quantity`` (the label of the vertical axis),
+            ``method``, ``seed``, ``x``, ``value`` and ``diverged``. A difference has a ``baseline``. Without
+            ``title`` and ``x``, this is the source data.
+        looks: The methods of the legend.
+        *sentences: The caption.
+        columns: The most panels in a row of a page.
+        is_shared: Whether all panels have the same axes.
+        bands: The titles of the panels whose bands span the seeds.
+    """
+    names = list(looks)
+    named = {names[i]: looks[names[i]] for i in np.linspace(0, len(names) - 1, min(len(names), MOST_LOOKS), dtype=int)}
+    panels = values.groupby("title", sort=False)
+    across, share = 1 if len(panels) <= 3 else 2, "all" if is_shared else ""
+    columns = min(len(panels), across if style.narrow() else columns)
+    rows = -(-len(panels) // columns)
+    figure, grid = style.grid(rows, columns, 0.9 + 1.9 * rows, 1.3, across=across, sharex=share, sharey=share)
+    for axes in grid.flat[len(panels) :]:
+        axes.remove()
+    letters = {}
+    for axes, (title, own) in zip(figure.axes, panels, strict=True):
+        draw_curves(axes, own, named, spans_seeds=title in bands)
+        axes.set(title=style.verbatim(str(title)), ylabel=style.verbatim(own["quantity"].iloc[0]))
+        letters[title] = style.panel_letter(axes)
+    legend = named | ({amount(len(names) - len(named), "other run"): _GREY} if len(named) < len(names) else {})
+    is_level = values["baseline"].isna() if "baseline" in values else slice(None)
+    style.key(figure, seeds.handles(legend, values[is_level]))
+    style.letter_panels(figure)
+    source = values.drop(columns=["title", "x"]).assign(panel=values["title"].map(letters))
+    drawn = "Each value comes from a single run."
+    if values["seed"].nunique() > 1:
+        spread = "bands span the seeds, and bars give" if bands else "bars and bands give"
+        drawn = f"Points are means over the seeds; {spread} the 95 % interval. Bars are shifted so as not to overlap."
+    return style.describe(figure, source[["panel", *source.columns[:-1]]], *sentences[:1], drawn, *sentences[1:])

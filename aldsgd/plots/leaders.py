@@ -26,7 +26,8 @@ MOST_ROWS, MOST_IN_COLUMN, MOST_NUMBERED = 24, 6, 8
 def plot_leaders(folder: str | Path, experiment: str | None = None, **fields: Any) -> Figure:
     """Draw who leads in stored runs, like ``Result.plot_leaders``, for each configuration.
 
-    The arguments are those of ``read_results``. Seeds are averaged, and runs without a log of leaders are left out.
+    The arguments are those of ``read_results``. Runs without a log of leaders are left out. Seeds are averaged, unless
+    each has its own Dirichlet split or noisy workers. Then only the first is drawn, and its title names it.
     """
     return draw_leaders(labelled_runs(folder, experiment, fields))
 
@@ -39,6 +40,7 @@ def draw_leaders(entries: Sequence[tuple[str, Run]], width: float = PAGE_WIDTH) 
             groups.setdefault(label, []).append(run)
     if not groups:
         raise ConfigError("no run has a log of its leaders; AL-DSGD and its variants keep one since version 0.12")
+    groups = dict(_with_same_workers(label, runs) for label, runs in groups.items())
     # All panels share one scale. On a linear one, the hub of a star would leave every other worker pale.
     scale = PowerNorm(0.5, 0, max(_followers(runs, each).max() for runs in groups.values() for each in LEADERS) or 1)
     with sheets.sheet(width):
@@ -64,6 +66,19 @@ def draw_leaders(entries: Sequence[tuple[str, Run]], width: float = PAGE_WIDTH) 
         figure.colorbar(in_time.collections[0], bar, orientation="horizontal", label="neighbours following, per step")
         figure.draw_without_rendering()  # ticks take their style when they are first drawn
     return figure
+
+
+def _with_same_workers(label: str, runs: list[Run]) -> tuple[str, list[Run]]:
+    """Return the runs that can be averaged by worker number, and a label that names the seed if that is only one.
+
+    The seed draws the workers with wrong labels, and a Dirichlet split unless that has a seed of its own.
+    """
+    first = runs[0].config
+    split_seeds = {run.config["seed" if run.config.get("split_seed") is None else "split_seed"] for run in runs}
+    has_own_splits = first.get("dirichlet_alpha") is not None and len(split_seeds) > 1
+    if has_own_splits or (len(runs) > 1 and first.get("label_noise") and first.get("noisy_workers")):
+        return f"{label}, seed {first['seed']}", runs[:1]
+    return label, runs
 
 
 def _followers(runs: Sequence[Run], column: str) -> np.ndarray:

@@ -2,13 +2,14 @@
 
 import re
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import numpy as np
+import pandas as pd
 
+from aldsgd.logs import RUN
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError, amount
-from aldsgd.tables.cells import Unit
 from aldsgd.tables.headings import MODELS
 
 #: Axis -> its unit.
@@ -25,13 +26,13 @@ class Quantity:
 
     Attributes:
         name: What a reader calls it, such as "test accuracy".
-        unit: How its values are written, and whether higher is better.
+        higher_is_better: Its direction.
         columns: The title of each part of a table or figure -> its column of the log.
     """
 
     name: str
-    unit: Unit
-    columns: dict[str, str]
+    higher_is_better: bool
+    columns: dict[str, str] = field(default_factory=dict)
 
     @classmethod
     def of(cls, runs: Collection[Run], metric: str | None = None) -> "Quantity":
@@ -51,11 +52,16 @@ class Quantity:
             known = ", ".join([*sorted(metrics - {"loss"}), "test_loss", *others])
             raise ConfigError(f"not every run has the metric {metric!r}; all have: {known}")
         is_higher_better = tested in metrics - {"loss"} and all(run.higher_is_better(tested) for run in runs)
-        return cls(name, Unit(tested, is_higher_better, on=samples), parts)
+        return cls(name, is_higher_better, parts)
+
+    @property
+    def scale(self) -> int:
+        """The factor from a log's values to those shown. Accuracies are logged as fractions, and shown in percent."""
+        return 100 if self.name.endswith("accuracy") else 1
 
     @property
     def label(self) -> str:
-        return self.name + " (%)" * (self.unit.scale == 100)
+        return self.name + " (%)" * (self.scale == 100)
 
 
 @dataclass(frozen=True)
@@ -82,20 +88,20 @@ class Summary:
     def is_endpoint(self) -> bool:
         return self == Summary()
 
-    def of(self, values: np.ndarray, unit: Unit) -> float:
+    def of(self, values: np.ndarray, quantity: Quantity) -> float:
         """Return the last value, the mean of the last ones, or the best one. A NaN among them is not skipped."""
         if len(values) < (self.last or 1):
             raise ConfigError(f"--last {self.last} is more than the {amount(len(values), 'evaluation')} of a run")
         if self.best:
-            return float(values.max() if unit.higher_is_better else values.min())
+            return float(values.max() if quantity.higher_is_better else values.min())
         return float(values[-(self.last or 1) :].mean())
 
-    def first_reached(self, values: np.ndarray, unit: Unit) -> int | None:
+    def first_reached(self, values: np.ndarray, quantity: Quantity) -> int | None:
         """Return the index of the first value that reaches the target, if there is one."""
         assert self.target is not None
-        if unit.scale == 100 and not 1 < self.target <= 100:
+        if quantity.scale == 100 and not 1 < self.target <= 100:
             raise ConfigError(f"--target {self.target:g} must be an accuracy in percent, above 1 and at most 100")
-        reached = values >= self.target if unit.higher_is_better else values <= self.target
+        reached = values >= self.target if quantity.higher_is_better else values <= self.target
         reached |= np.isclose(values, self.target, rtol=1e-7, atol=0)  # 100 * 0.57 is less than 57
         return int(reached.argmax()) if reached.any() else None
 
@@ -124,11 +130,10 @@ def spent(run: Run, axis: str) -> np.ndarray:
 
 
 def column_of(run: Run, column: str) -> np.ndarray:
-    """Return a column at each evaluation. The worst and the mean test loss are computed from the workers' rows."""
-    if column not in ("worst_loss", "mean_loss"):
-        return run.series(column)
-    losses = run.by_worker("test_loss")
-    return losses.max(axis=0) if column == "worst_loss" else losses.mean(axis=0)
+    """Return a column at each evaluation, and NaN once the run has diverged."""
+    reduce = {"worst_loss": np.max, "mean_loss": np.mean}.get(column)  # only the workers' rows have these
+    values = reduce(run.by_worker("test_loss"), axis=0) if reduce else run.series(column)
+    return np.where(run.has_diverged, np.nan, values)
 
 
 def curve(run: Run, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
@@ -153,3 +158,25 @@ def common_end(runs: Collection[Run], axis: str) -> float:
     """Return the budget at which all runs end, or else the largest one that all their curves reach."""
     ends = {float(spent(run, axis)[-1]) for run in runs}
     return ends.pop() if len(ends) == 1 else min(float(spent(run, axis)[run.on_curve][-1]) for run in runs)
+
+
+def one_row_per_run(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the last row of each run of a full log, which says whether the run has diverged."""
+    return log.drop_duplicates(RUN, keep="last").reset_index(drop=True)
+
+
+def curves_by_seed(runs: pd.DataFrame, column: str, axis: str) -> pd.DataFrame:
+    """Return a row for each run and point ``x`` on an axis, with the ``value`` of a column.
+
+    The seeds of a method may have sent different bytes. They are interpolated to the same points, as far as all go.
+    """
+    parts = []
+    for method, seeds in runs.groupby("method", sort=False):
+        own = [curve(run, column, axis) for run in seeds["run"]]
+        x = np.unique(np.concatenate([costs for costs, _ in own]))
+        start, end = max(costs[0] for costs, _ in own), min(costs[-1] for costs, _ in own)
+        x = x[(start <= x) & (x <= end)] if start <= end else x[:1]
+        values = np.concatenate([np.interp(x, costs, values, left=np.nan) for costs, values in own])
+        points = {"seed": seeds["seed"].repeat(len(x)), "x": np.tile(x, len(own)), "value": values}
+        parts.append(pd.DataFrame({"method": method, **points}))
+    return pd.concat(parts).merge(runs[["method", "seed", "dataset", "graphs", "diverged"]])

@@ -1,47 +1,52 @@
 """The tables of a comparison of tuned methods: the trials, the chosen values, and the paired final results."""
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 from textwrap import shorten
 from types import SimpleNamespace
 from typing import Any
 
-import numpy as np
+import pandas as pd
 
 import aldsgd.baselines.discovery as discovery
 from aldsgd.method.ranges import Range
 from aldsgd.support.errors import amount
-from aldsgd.support.statistics import Interval, mean_interval, over_seeds, paired_by_seed
-from aldsgd.tables.cells import Cell, Estimate, Table, Unit, points, scaled
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.curves import Quantity, one_row_per_run
 from aldsgd.tables.headings import MODELS
+from aldsgd.tables.means import Column, Line, table_of_lines
+from aldsgd.tables.paired import Measure, form_of, paired_lines
+from aldsgd.tables.run_log import make_log
 from aldsgd.tables.words import describe_runs, describe_split, graph_name, listed, shareable, symbol
-from aldsgd.tuning.search import (
-    Contender,
-    FinalRuns,
-    Scores,
-    Search,
-    describe_point,
-    final_value,
-    format_value,
-    has_diverged,
-)
+from aldsgd.tuning.search import Contender, FinalRuns, Scores, Search, describe_point, format_value
 
 WORKERS = ("mean", "worst")
 #: The most characters in the note below a table of results.
 MAX_NOTE = 300
 #: So few values say little about their range, and are listed in its place.
 MOST_LISTED = 6
-#: What stands in the place of the results of a method whose trials all diverged.
-_DIVERGED = "diverged"
-_Line = dict[str, Cell | str]
 
 
-def final_values(runs: FinalRuns, contender: Contender, model: str) -> dict[int, float]:
-    """Return seed -> a contender's final metric. It is empty if no trial was chosen."""
-    return {seed: final_value(run, model) for seed, run in runs.get(contender.key, {}).items()}
+def final_log(search: Search, runs: FinalRuns) -> pd.DataFrame:
+    """Return the log of the final runs. A contender's baseline is the first method on its problem."""
+    entries = []
+    for methods in search.problems.values():
+        baseline = next(iter(methods.values()))
+        for each in methods.values():
+            original = methods[each.original].key if each.original else ""
+            columns = {"method": each.key, "label": each.label, "problem": each.problem}
+            columns |= {"baseline": baseline.key, "original": original}
+            entries += [(columns | {"seed": seed}, run) for seed, run in runs.get(each.key, {}).items()]
+    return make_log(entries, full=True)
 
 
-def gain(runs: FinalRuns, contender: Contender, other: Contender, model: str) -> Interval | None:
-    return paired_by_seed(final_values(runs, contender, model), final_values(runs, other, model))
+def _by_problem(search: Search, runs: FinalRuns) -> dict[str, pd.DataFrame]:
+    """Return each problem's final runs, a row for each. A contender whose trials all diverged has diverged ones."""
+    wanted = [(each.key, each.label, each.problem, seed) for each in search.contenders for seed in search.seeds]
+    frame = pd.DataFrame(wanted, columns=["method", "label", "problem", "seed"])
+    frame = frame.merge(one_row_per_run(final_log(search, runs)), "left").fillna({"baseline": "", "original": ""})
+    frame["diverged"] = frame["diverged"].ne(False)
+    return {str(problem): own for problem, own in frame.groupby("problem", sort=False)}
 
 
 def _describe_options(contender: Contender) -> Iterator[str]:
@@ -97,131 +102,120 @@ def describe_setting(search: Search, runs: FinalRuns) -> str:
     return f"{skew}Setting: {', '.join(shared)}."
 
 
-def _make_table(caption: str, lines: list[_Line], **fields: Any) -> Table:
-    """Return a table whose columns are those of the first line. Absent cells are blank."""
-    return Table.of(caption, [dict.fromkeys(lines[0], "") | line for line in lines], concise=True, **fields)
-
-
-def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[_Line], **fields: Any) -> Table:
+def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[Line], **fields: Any) -> Table:
     """Return a table of final results, with what a reader needs to know of the search and the setting."""
     search, seeds = scores.search, len(scores.search.seeds)
-    diverged = [
-        f"{key} ({count} of {seeds})" for key, own in runs.items() if (count := sum(map(has_diverged, own.values())))
-    ]
+    lost = [key for key in scores.by_key if key not in runs]
     caption = [
         f"{subject}, over {seeds} paired seeds with 95 % intervals." if seeds > 1 else f"{subject}, of one seed.",
         describe_budget(search),
-        f"The means include runs that diverged: {listed(diverged)}." if diverged else "",
-        f"All trials of {listed(lost)} diverged."
-        if (lost := [key for key in scores.by_key if key not in runs])
-        else "",
+        f"All trials of {listed(lost)} diverged." if lost else "",
     ]
     note = (
         f"Trials are ranked by the {MODELS[search.rank_by]} on {search.validation:,} held-out training samples, with "
         f"{amount(len(search.tuning_seeds), 'seed')} that no final run uses. {describe_setting(search, runs)}"
     )
-    return _make_table(
-        " ".join(filter(None, caption)),
-        lines,
-        title="Tuned methods",
-        notes=shorten(note, MAX_NOTE, placeholder=" ..."),
-        rule_above=len(search.methods),
-        **fields,
-    )
+    notes, rule = shorten(note, MAX_NOTE, placeholder=" ..."), len(search.methods)
+    caption = " ".join(filter(None, caption))
+    return table_of_lines(caption, lines, title="Tuned methods", notes=notes, rule_above=rule, **fields)
 
 
-def _mean_cell(interval: Interval | None, scale: float, digits: int, missing: str = "") -> Cell:
-    return Estimate(scaled(interval, scale), lambda value: f"{value.mean:.{digits}f}", missing)
-
-
-def _gain_cell(unit: Unit, interval: Interval | None) -> Cell:
-    return points(interval) if unit.scale == 100 else unit.gain(interval)
-
-
-def _head(contender: Contender) -> _Line:
+def _head(contender: Contender) -> Line:
     return {**({"problem": contender.problem} if contender.problem else {}), "method": contender.label}
 
 
-def _option_cells(search: Search, point: Mapping[str, Any]) -> _Line:
-    return {name: Cell(point.get(name), format_value) for name in search.names}
+def _option_cells(search: Search, point: Mapping[str, Any], *, as_numbers: bool) -> Line:
+    return {name if as_numbers else symbol(name): Cell(point.get(name), format_value) for name in search.names}
 
 
-def trials_table(scores: Scores) -> Table:
-    """Return a line for each trial of each method."""
-    search, unit, lines = scores.search, Unit(scores.metric, on="validation"), list[_Line]()
+def trials_table(scores: Scores, *, as_numbers: bool = False) -> Table:
+    """Return a line for each trial of each method. With ``as_numbers``, options have their names in programs."""
+    search, quantity = scores.search, Quantity(f"validation {scores.metric}", scores.higher_is_better)
+    score, lines = Column(quantity.scale, 1 if quantity.scale == 100 else 3), list[Line]()
     for contender in search.contenders:
         for point, values in zip(contender.points, scores.by_key[contender.key], strict=True):
-            interval = mean_interval(values) if np.isfinite(values).all() else None
-            score = _mean_cell(interval, unit.scale, 1 if unit.scale == 100 else 3, _DIVERGED)
             choice = "yes" if point is scores.chosen.get(contender.key) else ""
-            lines.append({**_head(contender), **_option_cells(search, point), "score": score, "chosen": choice})
+            options = _option_cells(search, point, as_numbers=as_numbers)
+            lines.append({**_head(contender), **options, "score": score.of(values), "chosen": choice})
     seeds = amount(len(search.tuning_seeds), "seed")
-    caption = f"A score is the {MODELS[search.rank_by]}'s final {unit.label}, averaged over {seeds}."
-    return _make_table(caption, lines, title="Trials", shown={name: symbol(name) for name in search.names})
+    caption = f"A score is the {MODELS[search.rank_by]}'s final {quantity.label}, averaged over {seeds}."
+    return table_of_lines(caption, lines, title="Trials")
 
 
 def search_table(scores: Scores, runs: FinalRuns) -> Table:
     """Return what was searched and chosen, which is too long for the table of results."""
-    search, lines = scores.search, list[_Line]()
+    search, lines = scores.search, list[Line]()
     for each in search.contenders:
         point = scores.chosen.get(each.key)
         lines.append(
-            _head(each) | {"chosen": _DIVERGED if point is None else describe_point(point, scores.at_edge(each))}
+            _head(each) | {"chosen": "diverged" if point is None else describe_point(point, scores.at_edge(each))}
         )
     caption = " ".join([describe_setting(search, runs), *describe_spaces(search)])
     edges = "* marks the smallest or the largest value that was tried." * any(map(scores.at_edge, search.contenders))
-    return _make_table(caption, lines, title="Chosen values", notes=edges)
+    return table_of_lines(caption, lines, title="Chosen values", notes=edges)
 
 
-def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False) -> Table:
+def _quantity(runs: FinalRuns) -> Quantity:
+    return Quantity.of([run for own in runs.values() for run in own.values()])
+
+
+def _measures(runs: FinalRuns, model: str) -> tuple[Measure, Measure]:
+    """Return the final metric of a worker or of the averaged model, with the best marked, and its gain."""
+    quantity = _quantity(runs)
+    gain, value = form_of(quantity, is_difference=True), quantity.columns[model]
+    level = Measure(MODELS[model], value, form=replace(form_of(quantity), better=gain.better))
+    return level, Measure(f"gain, {model}", value, "baseline", replace(gain, better=""))
+
+
+def _bytes_sent(runs: FinalRuns) -> Measure:
+    most = max(run.final["logical_bytes"] for own in runs.values() for run in own.values())
+    unit, size = ("GB", 1e9) if most >= 5e9 else ("MB", 1e6)
+    return Measure(f"{unit} sent", "logical_bytes", form=Column(1 / size, better="lower"))
+
+
+def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False, with_bytes: bool = False) -> Table:
     """Return each method's final results, its gain over the first method, and each variant's gain over AL-DSGD.
 
-    With ``as_numbers``, each searched option has a column, as programs need it.
+    With ``as_numbers``, the headings are single words and each searched option has a column, as programs need it.
+    ``with_bytes`` keeps the bytes in a narrow table.
     """
-    search, unit, lines = scores.search, Unit.of([*runs.values()]), list[_Line]()
-    sent = {key: {seed: run.final["logical_bytes"] for seed, run in own.items()} for key, own in runs.items()}
-    bytes_title, bytes_size = ("GB", 1e9) if max(max(own.values()) for own in sent.values()) >= 5e9 else ("MB", 1e6)
-
-    def gains(one: Contender, other: Contender) -> _Line:
-        return {
-            f"gain, {model}": "" if one is other else _gain_cell(unit, gain(runs, one, other, model))
-            for model in WORKERS
-        }
-
-    for methods in search.problems.values():
-        baseline = next(iter(methods.values()))
-        for each in methods.values():
-            line = _head(each)
-            for model in (*WORKERS, "averaged"):
-                line[model] = unit.show(over_seeds(final_values(runs, each, model)), _DIVERGED)
-            line[bytes_title] = _mean_cell(over_seeds(sent.get(each.key, {})), 1 / bytes_size, 1)
-            line |= gains(each, baseline)
-            if as_numbers:
-                line |= {"trials": Cell(len(each.points)), **_option_cells(search, scores.chosen.get(each.key, {}))}
-            lines.append(line)
-        lines += [
-            _head(each) | {"method": f"{each.label} minus {each.original}"} | gains(each, methods[each.original])
-            for each in methods.values()
-            if each.original is not None and baseline.label not in (each.original, each.label)
-        ]
-    subject = f"Final {unit.label}, and gain over {baseline.label}"
-    shown = {**MODELS, bytes_title: f"{bytes_title} sent"}
-    secondary = [bytes_title, "gain, mean" if search.rank_by == "worst" else "gain, worst"]
-    return _results_table(scores, runs, subject, lines, shown=shown, secondary=secondary)
+    search, lines = scores.search, list[Line]()
+    levels, gains = zip(*(_measures(runs, model) for model in (*WORKERS, "averaged")), strict=True)
+    levels, gains = (*levels, sent := _bytes_sent(runs)), gains[: len(WORKERS)]
+    levels = tuple(each._replace(heading=each.heading.split()[0]) for each in levels) if as_numbers else levels
+    for problem, own in _by_problem(search, runs).items():
+        methods = search.problems[problem].values()
+        for each, line in zip(methods, paired_lines(own, [*levels, *gains], []), strict=True):
+            options = _option_cells(search, scores.chosen.get(each.key, {}), as_numbers=True)
+            lines.append(_head(each) | line | ({"trials": Cell(len(each.points)), **options} if as_numbers else {}))
+        of_variants = paired_lines(own, [gain._replace(minus="original") for gain in gains], [])
+        for each, line in zip(methods, of_variants, strict=True):
+            if each.original is not None and search.methods[0].label not in (each.original, each.label):
+                lines.append(_head(each) | {"method": f"{each.label} minus {each.original}"} | line)
+    subject = f"Final {_quantity(runs).label}, and gain over {search.methods[0].label}"
+    secondary = ["gain, mean" if search.rank_by == "worst" else "gain, worst"]
+    secondary += [MODELS["averaged"] if with_bytes else sent.heading]
+    return _results_table(scores, runs, subject, lines, secondary=[name for name in secondary if name in lines[0]])
 
 
-def main_table(scores: Scores, runs: FinalRuns) -> Table:
-    """Return the table for readers. Of several problems, each has a column with the metric that ranked the trials."""
-    search, unit, model = scores.search, Unit.of([*runs.values()]), scores.search.rank_by
+def main_table(scores: Scores, runs: FinalRuns, *, with_bytes: bool = False) -> Table:
+    """Return the table for readers. Of several problems, each has a column with the metric that ranked the trials.
+
+    ``with_bytes`` adds the bytes sent beside each of them.
+    """
+    search = scores.search
     if len(search.problems) == 1:
-        return tuned_table(scores, runs)
-    results, gains = dict[str, _Line](), dict[str, _Line]()
-    for problem, methods in search.problems.items():
-        for label, each in methods.items():
-            results.setdefault(label, {})[problem] = unit.show(over_seeds(final_values(runs, each, model)), _DIVERGED)
+        return tuned_table(scores, runs, with_bytes=with_bytes)
+    (level, gain), sent = _measures(runs, search.rank_by), _bytes_sent(runs)
+    results, gains = dict[str, Line](), dict[str, Line]()
+    for problem, own in _by_problem(search, runs).items():
+        methods = search.problems[problem]
+        columns = [level._replace(heading=problem), *[sent._replace(heading=f"{problem}, {sent.heading}")] * with_bytes]
+        for label, line in zip(methods, paired_lines(own, columns, []), strict=True):
+            results.setdefault(label, {}).update(line)
+        of_variants = paired_lines(own, [gain._replace(heading=problem, minus="original")], [])
+        for each, line in zip(methods.values(), of_variants, strict=True):
             if each.original is not None:
-                cell = _gain_cell(unit, gain(runs, each, methods[each.original], model))
-                gains.setdefault(f"{label} minus {each.original}", {})[problem] = cell
-    lines: list[_Line] = [{"method": label, **cells} for label, cells in (results | gains).items()]
-    shown = {problem: problem for problem in search.problems}  # a user's name may be one that other tables reword
-    return _results_table(scores, runs, f"Final {unit.label} of the {MODELS[model]}", lines, shown=shown)
+                gains.setdefault(f"{each.label} minus {each.original}", {}).update(line)
+    lines: list[Line] = [{"method": label, **cells} for label, cells in (results | gains).items()]
+    return _results_table(scores, runs, f"Final {_quantity(runs).label} of the {level.heading}", lines)

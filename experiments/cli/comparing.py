@@ -5,28 +5,28 @@ import warnings
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
+from aldsgd.logs import pooled
+from aldsgd.plots import style
+from aldsgd.plots.options import OWN_FIGURES
 from aldsgd.records.packed import instead
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.tables.cells import shown_text
-from aldsgd.tables.curves import Summary
+from aldsgd.tables.curves import Summary, one_row_per_run
 from experiments.report.comparison import compared
 from experiments.report.external_logs import NEEDED_FILES, external_logs, with_distinct_names
 from experiments.report.layouts import LAYOUTS, layout
-from experiments.report.paper.main_result import headline_rows
-from experiments.report.paper.wording import method_label
-from experiments.report.selections import Query, baseline_first, distinct, latest, relabelled, rows_of
+from experiments.report.selections import Query, Selection, baseline_first, distinct, latest, log_of, rows_of
 from experiments.report.worker_logs import WorkerLog, final_table, log_of_runs, read_csv_log, unfinished_logs
 from experiments.running.options import OWN
-from experiments.study.catalogue import BUNDLED, default_folder, load_study
-from experiments.study.results import Row
-from figures.compare import draw_comparison
-from figures.options import OWN_FIGURES
+from experiments.shared.trials import AUTHORS
+from experiments.study.catalogue import BUNDLED, default_folder, load_log, load_study
+from figures import compare
 from figures.worker_curves import draw_logs, draw_overlay
 
-Source = Row | WorkerLog
+Source = Selection | WorkerLog
 #: Follows the label of the project's runs where they stand beside others.
 PROJECTS = " (project's runs)"
 
@@ -47,17 +47,21 @@ def find_sources(texts: Sequence[str], results: Path | None = None, metric: str 
             sources[:0] = latest(folder)
     is_external = all(isinstance(source, WorkerLog) and source.mark.startswith("external") for source in sources)
     if is_external and metric in (None, "accuracy", "test_accuracy", "test_loss", "train_loss"):
-        study = load_study("main_result")
-        rows = headline_rows(study.load(default_folder([study], "paper"), "paper"))
-        sources += [relabelled(row, method_label(row.label, row.config)) for row in rows if row.runs]
+        sources += _main_result()
     if all(map(_is_projects, sources)):
         return sources
     return [
-        relabelled(each, f"{shown_text(each.label)}{PROJECTS}")
-        if isinstance(each, Row) and _is_projects(each)
-        else each
+        each._replace(label=each.label + PROJECTS) if isinstance(each, Selection) and _is_projects(each) else each
         for each in sources
     ]
+
+
+def _main_result() -> list[Selection]:
+    """Return the full-size runs of the main result, as the authors compare them."""
+    folder = default_folder([load_study("main_result")], "paper")
+    runs = one_row_per_run(pooled(load_log("main_result", folder, "paper", full=True)))
+    rows = runs[runs["comparison"] == AUTHORS].groupby("method", sort=False)
+    return [Selection(str(name), dict(zip(own["seed"], own["run"], strict=True))) for name, own in rows]
 
 
 def _folder_of(queries: Sequence[Query]) -> Path:
@@ -89,7 +93,10 @@ def _sources_of(query: Query, default: Path, metric: str | None) -> list[Source]
     def named(label: str) -> str:
         return label if not query.name else query.name if len(rows) + len(logs) == 1 else f"{query.name}, {label}"
 
-    return [*(relabelled(row, named(row.label)) for row in rows), *(replace(log, name=named(log.name)) for log in logs)]
+    return [
+        *(row._replace(label=named(row.label)) for row in rows),
+        *(replace(log, name=named(log.name)) for log in logs),
+    ]
 
 
 def _is_projects(source: Source) -> bool:
@@ -101,8 +108,8 @@ def _is_projects(source: Source) -> bool:
 def _as_logs(sources: Sequence[Source], options: Namespace) -> list[WorkerLog]:
     if options.at != "epochs":
         raise ConfigError("unfinished and external runs are compared by epochs: leave out --at")
-    rows = iter(distinct([source for source in sources if isinstance(source, Row)]))
-    logs = [log_of_runs(next(rows), options.metric) if isinstance(each, Row) else each for each in sources]
+    rows = iter(distinct([source for source in sources if isinstance(source, Selection)]))
+    logs = [log_of_runs(next(rows), options.metric) if isinstance(each, Selection) else each for each in sources]
     return with_distinct_names(logs if options.until is None else [log.until(options.until) for log in logs])
 
 
@@ -117,7 +124,7 @@ def show(sources: Sequence[Source], options: Namespace) -> None:
     """Print the table and draw the figure. Only complete runs have the seeds that paired differences need."""
     formatted = LAYOUTS[options.format or layout(options.wide)]
     summary = Summary(options.last, options.best, options.target)
-    rows, paths = [source for source in sources if isinstance(source, Row)], []
+    rows, paths = [source for source in sources if isinstance(source, Selection)], []
     if len(rows) < len(sources):
         logs = whole = _as_logs(sources, options)
         if options.until is None and options.target is None:
@@ -129,7 +136,8 @@ def show(sources: Sequence[Source], options: Namespace) -> None:
     else:
         print(formatted(compared(rows, options.at, options.metric, options.until, summary)), flush=True)
         if options.out:
-            paths += draw_comparison(rows, options.out, options.at, options.metric, options.width, options.target)
+            plot = partial(compare.plot, axis=options.at, metric=options.metric, target=options.target)
+            paths += style.draw(plot, log_of(distinct(rows)), options.out / "compare", options.width)
         if options.out and len(rows) == 1 and options.metric is None:
             paths += draw_logs([log_of_runs(rows[0])], options.out / "workers", options.width)
     for path in paths:

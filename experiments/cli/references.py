@@ -3,54 +3,53 @@
 from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import replace
-from pathlib import Path
 from typing import Any
 
-from aldsgd.records.runs import Run
+import pandas as pd
+
+from aldsgd.logs import BLOCK
 from aldsgd.support.errors import amount
+from aldsgd.tables.curves import one_row_per_run
 from aldsgd.tracking.certified import edits, file_of
-from experiments.report.conditions import rounding_note
-from experiments.report.paper.effect import paired_runs, pairs_by_seed
+from experiments.report.conditions import paired_runs, rounding_note
 from experiments.running.arithmetic import Arithmetic, differences
 from experiments.running.command import Session
-from experiments.running.configuration import Planned
+from experiments.running.configuration import Planned, from_record
 from experiments.running.estimate import tabulated_workload
 from experiments.running.options import Execution, launched, may_start_processes
 from experiments.running.placement import Job
 from experiments.running.versions.unedited import unedited_sources
 from experiments.running.wrapping import wrapped
 from experiments.study.lookup import forget
-from experiments.study.results import Results
-from experiments.study.sweep import Sweep
 
 #: A run is cheap if plain PyTorch needs at most this many seconds for it on one core, as at preset cpu.
 CHEAP_SECONDS = 900.0
 
 
-def note_on_gains(results: Results) -> str:
+def note_on_gains(log: pd.DataFrame) -> str:
     """Return the sentences for gains of the user's runs over recorded ones. Baselines are never retrained for this."""
-    pairs = ((row, other) for row in results.rows for other in (results.baseline_of(row), results.original_of(row)))
-    mixed = [(row, other) for row, other in pairs if other is not None and row.borrowed != other.borrowed]
-    return rounding_note((pair for row, other in mixed for pair in pairs_by_seed(row, other)), "gains")
+    runs = one_row_per_run(log)
+    borrowed = set(runs.loc[runs["borrowed"], "key"])
+    pairs = [
+        pair for _, own in runs.groupby(BLOCK) for over in ("baseline", "original") for pair in paired_runs(own, over)
+    ]
+    return rounding_note(
+        [(one, other) for one, other in pairs if (one.key in borrowed) != (other.key in borrowed)], "gains"
+    )
 
 
-def retrain_references(sweeps: Iterable[Sweep | None], execution: Execution) -> bool:
-    """Train each such run into the user's folder, as the changed run was trained. Returns whether there was any."""
+def retrain_references(sweeps: Iterable[pd.DataFrame], execution: Execution) -> bool:
+    """Train such runs of the sweeps' logs into the user's folder, as the changed ones were. Return if there was any."""
     if launched() > 1:
         return False
-
-    def is_own(run: Run) -> bool:
-        return run.file.resolve().is_relative_to(Path(str(execution.results)).resolve())
-
     wanted: dict[Arithmetic, dict[str, Planned]] = defaultdict(dict)
-    for series in (series for sweep in sweeps if sweep for series in sweep.series):
-        reference = series.default.row
-        for changed, recorded in paired_runs(series) if reference.borrowed else ():
-            config, arithmetic = reference.config.but(seed=recorded.config["seed"]), Arithmetic.of(changed)
-            is_cheap = Job(config, tabulated_workload(config)).plain_seconds <= CHEAP_SECONDS
-            is_mixed = is_own(changed) and not is_own(recorded)
-            if is_mixed and is_cheap and not arithmetic.gpu and differences([(changed, recorded)]):
-                wanted[arithmetic][config.key] = f"{reference.label}, reference", config.seed, config
+    for runs in map(one_row_per_run, sweeps):
+        borrowed = dict(runs.loc[runs["borrowed"], ["key", "label"]].to_numpy())
+        for changed, recorded in paired_runs(runs, "default"):
+            if recorded.key in borrowed and changed.key not in borrowed and differences([(changed, recorded)]):
+                config, arithmetic = from_record(recorded.config), Arithmetic.of(changed)
+                if not arithmetic.gpu and Job(config, tabulated_workload(config)).plain_seconds <= CHEAP_SECONDS:
+                    wanted[arithmetic][config.key] = f"{borrowed[recorded.key]}, reference", config.seed, config
     return any([_train(list(entries.values()), arithmetic, execution) for arithmetic, entries in wanted.items()])
 
 

@@ -1,10 +1,10 @@
-"""The words of a caption for how the data is split, and for what else a difference between runs includes."""
+"""The sentences of a caption on how the data is split, and on what else a difference between runs includes."""
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+import pandas as pd
 
 from aldsgd.records.runs import Run
-from aldsgd.tables.words import describe_split, graph_name, listed
+from aldsgd.tables.setting import describe_setting, listed
+from aldsgd.tables.words import describe_split
 from experiments.running.arithmetic import differences
 
 #: Where the size of that rounding is measured: the table ``engine_accuracy``.
@@ -13,15 +13,19 @@ KNOWN_ROUNDING = (
 )
 
 
-def describe_conditions(records: Iterable[Mapping[str, Any]]) -> str:
-    """Return the split, and the graph and the learning rate if the runs share them. Labels name those that differ."""
-    records = list(records)
-    graphs = {graph_name(str(record["graph"])) for record in records if record.get("graph")}
-    rates = {f"learning rate {rate}" if isinstance(rate := each.get("lr"), int | float) else "" for each in records}
-    return ", ".join(filter(None, [describe_split(records), *(one.pop() for one in (graphs, rates) if len(one) == 1)]))
+def describe_conditions(log: pd.DataFrame) -> str:
+    """Return the setting of a full log, whose runs may have any split."""
+    return f"{describe_setting(log)} Data: {describe_split(run.config for run in log.drop_duplicates('key')['run'])}."
 
 
-def rounding_note(pairs: Iterable[tuple[Run, Run]], subject: str = "differences") -> str:
+def paired_runs(runs: pd.DataFrame, over: str = "baseline") -> list[tuple[Run, Run]]:
+    """Return each run with the other run that is subtracted from it."""
+    partners = runs[["method", "seed", "run"]].set_axis([over, "seed", "partner"], axis=1)
+    pairs = runs[runs[over] != runs["method"]].merge(partners, on=[over, "seed"])
+    return list(zip(pairs["run"], pairs["partner"], strict=True))
+
+
+def rounding_note(pairs: list[tuple[Run, Run]], subject: str = "differences") -> str:
     """Return the sentences for paired differences that are not due to their cause alone, or nothing if they are."""
     if not (causes := differences(pairs)):
         return ""

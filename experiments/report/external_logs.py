@@ -21,7 +21,6 @@ from aldsgd.files.rows import read_column
 from aldsgd.records.labels import numbered
 from aldsgd.records.runs import is_stray
 from aldsgd.support.errors import ConfigError, one_line, plain
-from aldsgd.tables.cells import Unit
 from experiments.report.worker_logs import WorkerLog, quantity_of
 
 #: Some forks end the name of the run with two hyphens for one metric, and with one for the others.
@@ -133,8 +132,7 @@ def _read_run(place: str, files: Files, column: str) -> WorkerLog:
         for worker, own in values.items()
     ]
     mark = "external" + f", only {len(values)} of {workers} workers" * bool(missing)
-    unit = Unit(column.removeprefix("test_"), higher_is_better="acc" in column)
-    return WorkerLog("", pd.concat(frames, ignore_index=True), unit, quantity_of(column), ABOUT, mark=mark)
+    return WorkerLog("", pd.concat(frames, ignore_index=True), quantity_of(column, "acc" in column), ABOUT, mark=mark)
 
 
 def _read_metric(files: Files, column: str) -> dict[int, np.ndarray]:

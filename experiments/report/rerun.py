@@ -1,17 +1,18 @@
 """A user's reruns beside the project's recorded runs, with the scatter that the project's seeds show."""
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from pathlib import Path
 
-from aldsgd.records.runs import Run
+import pandas as pd
+
+from aldsgd.logs import t_interval
 from aldsgd.records.same_data import data_conflict
-from aldsgd.support.statistics import Interval, mean_interval
-from aldsgd.tables.cells import Cell, Table, Unit
-from experiments.report.paper import wording
-from experiments.running.configuration import Planned, RunConfig
+from aldsgd.tables.cells import Table
+from aldsgd.tables.curves import Quantity
+from aldsgd.tables.paired import Measure, differences, paired_table
+from experiments.running.configuration import Planned
 from experiments.study.lookup import find_runs
-from experiments.study.measures import VALUES
 
 #: The project's runs of a configuration are looked for among these seeds, and those of the user.
 _RECORDED_SEEDS = range(10)
@@ -25,35 +26,9 @@ _OTHER_DATA = (
 )
 
 
-def scatter(over_seeds: Interval, num_pairs: int) -> float:
+def scatter(values: pd.Series, num_pairs: int) -> float:
     """Return t s sqrt(2 / k), which bounds the difference of two means of k runs, from the interval t s / sqrt(n)."""
-    return over_seeds.half_width * math.sqrt(over_seeds.n) * math.sqrt(2 / num_pairs)
-
-
-def _line(
-    label: str, config: RunConfig, yours: Mapping[int, Run], recorded: Path, unit: Unit, *, has_other_data: bool
-) -> wording.Line:
-    seeds, worst = sorted({*_RECORDED_SEEDS, *yours}), VALUES["worst"]
-    found = find_runs([config.but(seed=seed) for seed in seeds], [recorded])
-    ours = {seed: unit.scale * worst(run) for seed, run in zip(seeds, found, strict=True) if run is not None}
-    your_mean = mean_interval([unit.scale * worst(run) for run in yours.values()]).mean
-    our_mean = mean_interval([ours[seed] for seed in yours]).mean
-    difference, bound = your_mean - our_mean, scatter(mean_interval([*ours.values()]), len(yours))
-    is_measured = not math.isnan(bound)
-    line: wording.Line = {
-        "method": label,
-        "seeds": Cell(len(yours)),
-        "yours": Cell(your_mean, "{:.2f}".format),
-        "recorded": Cell(our_mean, "{:.2f}".format),
-    }
-    if has_other_data:
-        return {**line, "difference": "other data"}
-    return {
-        **line,
-        "difference": Cell(difference, "{:+z.2f}".format),
-        "scatter": Cell(bound if is_measured else None, "±{:.2f}".format, "not measured"),
-        "within it": ("yes" if abs(difference) <= bound else "NO") if is_measured else "",
-    }
+    return t_interval(values)[1] * math.sqrt(len(values)) * math.sqrt(2 / num_pairs)
 
 
 def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) -> Table | None:
@@ -61,21 +36,33 @@ def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) 
     entries: dict[str, Planned] = {}
     for label, seed, config in planned:
         entries.setdefault(config.key, (label, seed, config))  # a run that several rows share is shown once
-    configs = [config for *_, config in entries.values()]
-    our_runs = find_runs(configs, [recorded])
-    pairs = zip(find_runs(configs, [folder]), our_runs, strict=True)
-    rows: dict[str, tuple[RunConfig, dict[int, Run]]] = {}
-    for (label, seed, config), (yours, ours) in zip(entries.values(), pairs, strict=True):
-        if yours is not None and ours is not None:
-            rows.setdefault(label, (config, {}))[1][seed] = yours
-    if not rows:
+    wanted = pd.DataFrame(entries.values(), columns=["method", "seed", "config"])
+    all_ours = find_runs([*wanted["config"]], [recorded])
+    yours = wanted.assign(run=find_runs([*wanted["config"]], [folder]), ours=all_ours).dropna()
+    if yours.empty:
         return None
-    first = next(run for _, runs in rows.values() for run in runs.values())
-    unit = Unit(first.metrics[0], on="validation" if first.config.get("validation") else "test")
-    # Our early records have no hash of their data, so our other runs of the experiment stand in for them.
-    differs = {
-        label: bool(data_conflict([*filter(None, our_runs), *runs.values()])) for label, (_, runs) in rows.items()
-    }
-    lines = [_line(label, *rows[label], recorded, unit, has_other_data=differs[label]) for label in rows]
-    caption = _CAPTION.format(metric=unit.label) + _OTHER_DATA * any(differs.values())
-    return wording.make_table(caption, lines, title="Your rerun beside our record")
+    seeds = pd.DataFrame({"seed": sorted({*_RECORDED_SEEDS, *yours["seed"]})})
+    ours = yours.drop_duplicates("method")[["method", "config"]].merge(seeds, "cross")
+    ours["run"] = find_runs([row.config.but(seed=row.seed) for row in ours.itertuples()], [recorded])
+    ours = ours.dropna().assign(method=lambda ours: "recorded " + ours["method"], hidden=True, baseline="")
+    yours = yours.assign(hidden=False, baseline="recorded " + yours["method"])
+
+    runs, quantity = pd.concat([yours, ours], ignore_index=True), Quantity.of(yours["run"])
+    runs["diverged"] = [run.has_diverged[-1] for run in runs["run"]]
+    worst = runs["run"].map(lambda run: quantity.scale * run.final[quantity.columns["worst"]])
+    runs["yours"] = worst.mask(runs["diverged"])
+    pairs = differences(runs, "yours", "baseline")
+    rows = {}
+    for method, own in pairs.groupby("method"):
+        theirs = runs[runs["method"] == own["baseline"].iloc[0]].set_index("seed")["yours"]
+        # Our early records have no hash of their data, so our other runs of the experiment stand in for them.
+        is_other = bool(data_conflict([*filter(None, all_ours), *own["run"]]))
+        difference, bound = own["value"].mean(skipna=False), scatter(theirs, len(own))
+        verdict = "" if math.isnan(difference + bound) else "yes" if abs(difference) <= bound else "NO"
+        rows[method] = {"recorded": theirs[own["seed"]].mean(skipna=False), "within it": "other data"}
+        rows[method] |= {} if is_other else {"difference": difference, "scatter": bound, "within it": verdict}
+    runs = runs.join(pd.DataFrame.from_dict(rows, orient="index"), on="method")
+    forms = {"yours": "{:.2f}", "recorded": "{:.2f}", "difference": "{:+z.2f}", "scatter": "±{:.2f}", "within it": "{}"}
+    caption = _CAPTION.format(metric=quantity.label) + _OTHER_DATA * int(runs["within it"].eq("other data").any())
+    measures = [Measure(name, name, form=form) for name, form in forms.items()]
+    return paired_table(runs, measures, caption, with_seeds=True, title="Your rerun beside our record")

@@ -4,11 +4,13 @@ import json
 import os
 import re
 import warnings
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from os.path import expanduser
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
+
+import pandas as pd
 
 from aldsgd.records.keys import key
 from aldsgd.records.labels import (
@@ -27,13 +29,14 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.statistics import by_seed
+from aldsgd.tables.headings import shown_label
+from aldsgd.tables.run_log import make_log
 from baselines.discovery import label_of
-from experiments.report.runs import REFERENCE
+from experiments.report.study_table import REFERENCE
 from experiments.running.configuration import DEFAULTS
 from experiments.running.outdated import lost_its_defaults
 from experiments.running.versions.present import is_of_code_on_disk
 from experiments.study.fields import Record, agree, own_fields
-from experiments.study.results import ListedTrial, Row
 
 #: The comma between two fields of a selection. A value may contain other commas.
 BETWEEN_FIELDS = r",(?=\s*\w+=)"
@@ -41,6 +44,27 @@ BETWEEN_FIELDS = r",(?=\s*\w+=)"
 KEY = re.compile(r"(?:[^=]*-)?([0-9a-f]{12})(?:\.csv|\.json)?")
 #: The defaults as a record holds them, with lists in place of tuples.
 STORED_DEFAULTS = json.loads(json.dumps(DEFAULTS))
+
+
+class Selection(NamedTuple):
+    """The runs of one configuration, by seed."""
+
+    label: str
+    runs: Mapping[int, Run]
+
+    @property
+    def first(self) -> Run:
+        return next(iter(self.runs.values()))
+
+    @property
+    def record(self) -> Record:
+        return self.first.config
+
+
+def log_of(rows: Iterable[Selection]) -> pd.DataFrame:
+    """Return the full log of selections with distinct labels."""
+    entries = [({"method": shown_label(row.label)}, run) for row in rows for run in row.runs.values()]
+    return make_log(entries, full=True)
 
 
 @dataclass(frozen=True)
@@ -97,7 +121,7 @@ class Query:
             if all(run.config.get(name, STORED_DEFAULTS.get(name)) == value for name, value in wanted)
         ]
 
-    def row_in(self, folder: Path) -> Row:
+    def row_in(self, folder: Path) -> Selection:
         """Return the runs that fit. Raises ConfigError unless they have one configuration, apart from its code."""
         rows = rows_of(self.runs_in(folder))
         if not rows:
@@ -111,7 +135,7 @@ class Query:
             raise ConfigError(
                 f"{self.wanted!r} fits runs that differ in {', '.join(names[:6])}; add fields, such as {example}"
             )
-        return relabelled(rows[0], self.name or rows[0].label)
+        return rows[0]._replace(label=self.name or rows[0].label)
 
 
 def parse_fields(text: str) -> dict[str, Any]:
@@ -133,35 +157,29 @@ def _label(run: Run) -> str:
     return f"{label_of(run)} without its defaults" if lost_its_defaults(run) else label_of(run)
 
 
-def rows_of(runs: Iterable[Run]) -> list[Row]:
+def rows_of(runs: Iterable[Run]) -> list[Selection]:
     """Return a row for each configuration, labelled with its method."""
     rows = []
     for group in by_configuration(runs):
         by_seeds = by_seed((run.config.get("seed", 0), run) for run in group)
-        label = with_edits(_label(group[0]), group[0].config)
-        rows.append(Row(ListedTrial(label, "", group[0].config), list(by_seeds), by_seeds))
+        rows.append(Selection(with_edits(_label(group[0]), group[0].config), by_seeds))
     return rows
-
-
-def relabelled(row: Row, label: str) -> Row:
-    return replace(row, trial=ListedTrial(label, row.comparison, row.record))
 
 
 def _is_version(field: str) -> bool:
     return field == "edits" or field.endswith("_source")
 
 
-def _recorded_at(row: Row) -> int:
+def _recorded_at(row: Selection) -> int:
     return max(run.file.stat().st_mtime_ns for run in row.runs.values())
 
 
-def _is_on_disk(row: Row) -> bool:
+def _is_on_disk(row: Selection) -> bool:
     """Return whether the code that a row was trained with is the code on disk."""
-    run = next(iter(row.runs.values()))
-    return is_of_code_on_disk(run, RunStore(run.file.parent.parent))
+    return is_of_code_on_disk(row.first, RunStore(row.first.file.parent.parent))
 
 
-def distinct(rows: Sequence[Row]) -> list[Row]:
+def distinct(rows: Sequence[Selection]) -> list[Selection]:
     """Return the rows with labels that all differ. Of several versions, they mark that on disk, or the newest."""
     labels = distinct_labels([row.label for row in rows], [row.record for row in rows])
     versions: dict[str, dict[int, int]] = {}
@@ -177,22 +195,26 @@ def distinct(rows: Sequence[Row]) -> list[Row]:
             marks = {i: "newest" if time == newest else "older" for i, time in times.items()}
         for i, mark in marks.items():
             labels[i] = re.sub(r", (older|newest|(not )?on disk)$", "", labels[i]) + f", {mark}"
-    return [relabelled(row, label) for row, label in zip(rows, numbered(labels), strict=True)]
+    return [row._replace(label=label) for row, label in zip(rows, numbered(labels), strict=True)]
 
 
-def baseline_first(rows: Iterable[Row]) -> list[Row]:
-    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings and older code lead."""
+def baseline_first(rows: Iterable[Selection]) -> list[Selection]:
+    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings and older code lead.
 
-    def place(row: Row) -> tuple:
+    The trials of a search, which are evaluated on held-out training samples, come after all other runs.
+    """
+
+    def place(row: Selection) -> tuple:
         numbers = [(name, value) for name, value in sorted(row.record.items()) if isinstance(value, int | float)]
-        is_other = row.variant.partition(",")[0] != REFERENCE
+        variant, is_trial = label_of(row.first), bool(row.record.get("validation"))
+        is_other = variant.partition(",")[0] != REFERENCE
         age = _recorded_at(row) if any(map(_is_version, row.record)) else 0
-        return is_other, row.variant != REFERENCE, row.variant, "edits" in row.record, numbers, age
+        return is_trial, is_other, variant != REFERENCE, variant, "edits" in row.record, numbers, age
 
     return sorted(rows, key=place)
 
 
-def latest(folder: Path) -> list[Row]:
+def latest(folder: Path) -> list[Selection]:
     """Return the runs with the newest one's settings, or else its own runs of another length, rate or model code."""
     rows = sorted(rows_of(RunStore(folder).runs()), key=_recorded_at)
     if not rows:
@@ -204,7 +226,8 @@ def latest(folder: Path) -> list[Row]:
     similar = [row for row in current if is_comparable(row.record, newest)]
     if len(similar) == 1:
         changes = [varying_fields(map(_condition, (row.record, newest))) for row in current]
-        own = [(row, names) for row, names in zip(current, changes, strict=True) if row.variant == rows[-1].variant]
+        variant = label_of(rows[-1].first)
+        own = [(row, names) for row, names in zip(current, changes, strict=True) if label_of(row.first) == variant]
         varied = next((names for _, names in reversed(own) if names in ({"epochs"}, {"lr"}, {"model_source"})), set())
         similar = [row for row, names in own if names <= varied]
     if left_out := len(rows) - len(similar):
@@ -220,7 +243,7 @@ def is_comparable(one: Record, other: Record) -> bool:
     return agree(_condition(one), _condition(other))
 
 
-def other_differences(rows: Sequence[Row]) -> list[str]:
+def other_differences(rows: Sequence[Selection]) -> list[str]:
     """Return for each row the settings in which it differs from others, unless its label or its method says so."""
     settings = []
     for row in rows:

@@ -15,13 +15,14 @@ from aldsgd.records.listings import all_lists, read_experiment
 from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, plain
-from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table, Unit, shown_text
+from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table
 from aldsgd.tables.curves import NAMES, Quantity, Summary
+from aldsgd.tables.headings import shown_label
+from aldsgd.tables.means import Line
+from aldsgd.tables.setting import describe_setting
 from aldsgd.tables.words import graph_letters, without_folder
 from baselines.discovery import METHODS
-from experiments.report import comparison
-from experiments.report.selections import relabelled
-from experiments.study.results import Row
+from experiments.report.selections import Selection, log_of
 
 #: The paper's names of the coefficients that records call as the authors' code does.
 SYMBOLS = {"c1": "w_N", "c2": "w_tau", "p1": "lambda_N", "p2": "lambda_tau"}
@@ -37,8 +38,7 @@ class WorkerLog:
     Attributes:
         name: What tables and figures call it.
         rows: The columns seed, epoch, worker, train_loss and value. An accuracy is in percent.
-        unit: How a value is written, and whether higher is better.
-        quantity: What the value is, such as "test accuracy (%)".
+        metric: What the value is. It is NaN once a run has diverged, like the loss.
         about: The sentences with which a caption describes it.
         mark: What follows the name in parentheses, such as "external".
         dataset, graphs: For the source data; empty if unknown.
@@ -48,8 +48,7 @@ class WorkerLog:
 
     name: str
     rows: pd.DataFrame
-    unit: Unit
-    quantity: str
+    metric: Quantity
     about: str
     mark: str = ""
     dataset: str = ""
@@ -60,6 +59,10 @@ class WorkerLog:
     @property
     def label(self) -> str:
         return f"{self.name} ({self.mark})" if self.mark else self.name
+
+    @property
+    def quantity(self) -> str:
+        return self.metric.label
 
     @property
     def last_epoch(self) -> int:
@@ -77,10 +80,9 @@ class WorkerLog:
         return replace(self, rows=rows)
 
 
-def quantity_of(column: str, samples: str = "test") -> str:
-    """Return what a reader calls a column of the workers' rows."""
-    name = NAMES.get(column) or re.sub("^test_", f"{samples} ", column)
-    return name + " (%)" * column.endswith("accuracy")
+def quantity_of(column: str, higher_is_better: bool, samples: str = "test") -> Quantity:
+    """Return the quantity in a column of the workers' rows."""
+    return Quantity(NAMES.get(column) or re.sub("^test_", f"{samples} ", column), higher_is_better)
 
 
 def _worker_column(metric: str | None, metrics: Sequence[str], place: object) -> str:
@@ -92,34 +94,35 @@ def _worker_column(metric: str | None, metrics: Sequence[str], place: object) ->
     return column
 
 
-def _tidy(workers: pd.DataFrame, column: str, unit: Unit, seed: int | None) -> pd.DataFrame:
-    rows = workers[["epoch", "worker", "train_loss"]].astype({"epoch": int, "worker": int})
-    return rows.assign(seed=seed, value=unit.scale * workers[column])
+def _tidy(workers: pd.DataFrame, column: str, quantity: Quantity) -> pd.DataFrame:
+    rows = workers[["seed", "epoch", "worker", "train_loss"]].astype({"epoch": int, "worker": int})
+    return rows.assign(value=quantity.scale * workers[column])
 
 
-def log_of_runs(row: Row, metric: str | None = None) -> WorkerLog:
+def log_of_runs(row: Selection, metric: str | None = None) -> WorkerLog:
     """Return the log of complete runs that differ only in their seed."""
-    first = next(iter(row.runs.values()))
+    log, first = log_of([row]), row.first
     column = _worker_column(metric, first.metrics, row.label)
-    unit = Quantity.of(row.runs.values(), column).unit
-    rows = pd.concat([_tidy(run.workers, column, unit, seed) for seed, run in row.runs.items()])
-    about, curve_end = f"{comparison.setting([row])}.", float("inf")
-    if len(first.curve) < len(first.network) and column != "train_loss":
+    samples = "validation" if first.config.get("validation") else "test"
+    quantity = quantity_of(column, Quantity.of(log["run"][:1], column).higher_is_better, samples)
+    about, curve_end = describe_setting(log), float("inf")
+    if not first.on_curve.all() and column != "train_loss":
         about += f" The curves use {first.config['interim_images']:,} test samples, and the last epoch uses all."
         curve_end = first.curve["epoch"].max()
+    log.loc[log["diverged"], [column, "train_loss"]] = np.nan
     return WorkerLog(
-        row.label,
-        rows,
-        unit,
-        quantity_of(column, unit.on),
+        shown_label(row.label),
+        _tidy(log, column, quantity),
+        quantity,
         about,
+        mark="diverged" * bool(log["diverged"].any()),
         dataset=without_folder(first.config["dataset"]),
         graphs=graph_letters(first.config),
         curve_end=curve_end,
     )
 
 
-def with_changed_options(row: Row) -> Row:
+def with_changed_options(row: Selection) -> Selection:
     """Add to a label the method's numeric options that differ from their defaults."""
     config = row.record
     method = METHODS.get(config.get("method", ""))
@@ -128,7 +131,7 @@ def with_changed_options(row: Row) -> Row:
         for name, default in (method.defaults if method else {}).items()
         if isinstance(config.get(name), int | float) and config[name] != default
     ]
-    return relabelled(row, ", ".join([row.label, *changed]))
+    return row._replace(label=", ".join([row.label, *changed]))
 
 
 def read_csv_log(path: Path, metric: str | None = None) -> WorkerLog:
@@ -146,14 +149,13 @@ def read_csv_log(path: Path, metric: str | None = None) -> WorkerLog:
     is_higher_better = tested in metrics
     if is_higher_better and {f"worst_{tested}", f"best_{tested}"} <= set(table.header):
         is_higher_better = not (table.column(f"worst_{tested}") > table.column(f"best_{tested}")).any()
-    unit = Unit(tested, is_higher_better)
-    if unit.scale == 100 and (workers[column] > 1).any():
+    quantity = quantity_of(column, is_higher_better)
+    if quantity.scale == 100 and (workers[column] > 1).any():
         raise ConfigError(f"{path} has a {column} above 1: write accuracies from 0 to 1, or with a percent sign")
     return WorkerLog(
         re.sub(r"(\.[0-9a-f]{12})?\.csv(\.part)?$", "", path.name).replace("-", " "),
-        _tidy(workers, column, unit, None),
-        unit,
-        quantity_of(column),
+        _tidy(workers.assign(seed=None), column, quantity),
+        quantity,
         "Read from a log without its configuration.",
         mark="unfinished" * is_unfinished,
         folders=path.resolve().parent.parts[1:],
@@ -206,7 +208,7 @@ def describe_logs(logs: Sequence[WorkerLog]) -> str:
     """Return a few sentences on the settings of the logs. LaTeX cannot set a caption of any length."""
     by_setting: dict[str, list[str]] = {}
     for log in logs:
-        by_setting.setdefault(log.about, []).append(plain(shown_text(log.label)))
+        by_setting.setdefault(log.about, []).append(plain(log.label))
     if len(by_setting) == 1:
         return logs[0].about
     sentences = []
@@ -221,17 +223,16 @@ def final_table(logs: Sequence[WorkerLog], summary: Summary | None = None, *, ti
     if len({log.quantity for log in logs}) > 1:
         raise ConfigError(f"these runs measure different things: {', '.join(sorted({log.quantity for log in logs}))}")
     summary = summary or Summary()
-    titles = ["mean", "worst", *map(str, sorted({worker for log in logs for worker in log.rows["worker"].unique()}))]
-    form = "{:.4g}" if summary.target is not None or logs[0].unit.scale != 100 else "{:.1f}"
-    lines = []
+    workers = map(str, sorted({worker for log in logs for worker in log.rows["worker"].unique()}))
+    headings = {"mean": f"mean{summary.mark}", "worst": f"worst{summary.mark}"} | {name: name for name in workers}
+    form = "{:.4g}" if summary.target is not None or logs[0].metric.scale != 100 else "{:.1f}"
+    lines: list[Line] = []
     for log in logs:
-        cells = {
-            name: Cell(None if summary.target is not None and np.isnan(value) else value, form.format, "not reached")
-            for name, value in _summarise(log, summary).items()
-        }
-        lines.append(
-            {"runs": log.label, "epoch": Cell(log.last_epoch), **{name: cells.get(name, "") for name in titles}}
-        )
+        missing = "diverged" if summary.target is None or log.final["value"].isna().any() else "not reached"
+        values = _summarise(log, summary)
+        cells = {name: Cell(None if np.isnan(value) else value, form.format, missing) for name, value in values.items()}
+        lines.append({"runs": log.label, "epoch": Cell(log.last_epoch)})
+        lines[-1] |= {heading: cells.get(name, "") for name, heading in headings.items()}
     subject = f"{logs[0].quantity} of the mean and the worst worker"
     if summary.target is not None:
         subject = f"first epoch at which the {subject} reaches {summary.target:g}"
@@ -239,8 +240,7 @@ def final_table(logs: Sequence[WorkerLog], summary: Summary | None = None, *, ti
     caption = " ".join(
         filter(None, [f"The {subject}.", WORKER_COLUMNS, summary.description, averaged, describe_logs(logs)])
     )
-    shown = {name: name + summary.mark for name in ("mean", "worst")} if summary.mark else {}
-    return Table.of(caption, lines, shown=shown, concise=True, title=title)
+    return Table.of(caption, lines, concise=True, title=title)
 
 
 def _summarise(log: WorkerLog, summary: Summary) -> dict[str, float]:
@@ -250,11 +250,11 @@ def _summarise(log: WorkerLog, summary: Summary) -> dict[str, float]:
     for _, rows in log.rows[log.rows["epoch"] <= end].groupby("seed", dropna=False):
         table = rows.pivot(index="epoch", columns="worker", values="value")
         values = table.to_numpy(dtype=float)
-        worst = values.min(axis=1) if log.unit.higher_is_better else values.max(axis=1)
+        worst = values.min(axis=1) if log.metric.higher_is_better else values.max(axis=1)
         curves = {"mean": values.mean(axis=1), "worst": worst, **dict(zip(map(str, table), values.T, strict=True))}
         if summary.target is None:
-            by_seed.append({name: summary.of(curve, log.unit) for name, curve in curves.items()})
+            by_seed.append({name: summary.of(curve, log.metric) for name, curve in curves.items()})
         else:
-            reached = {name: summary.first_reached(curve, log.unit) for name, curve in curves.items()}
+            reached = {name: summary.first_reached(curve, log.metric) for name, curve in curves.items()}
             by_seed.append({name: np.nan if at is None else table.index[at] for name, at in reached.items()})
     return {name: float(np.mean([values[name] for values in by_seed])) for name in by_seed[0]}

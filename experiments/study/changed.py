@@ -7,34 +7,26 @@ imports no module that a configuration names.
 import json
 import shlex
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any
 
-from aldsgd.records.keys import file_name_only
 from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, checked_format, one_line
-from experiments.shared.trials import Trial
+from aldsgd.tables.words import without_folder
 from experiments.study.catalogue import default_folder
-from experiments.study.lookup import load_rows
+from experiments.study.lookup import find_runs
 from experiments.study.migrations import migrate_changed_settings
-from experiments.study.results import Results
-from experiments.study.stored_trials import StoredTrial, read_trial, store_trials
-from experiments.study.sweep import Point, Sweep, store_sweep
+from experiments.study.stored_trials import read_plan, store_plan, store_sweep
+from experiments.study.sweep import Plan, Point, Sweep, planned_runs, values_text
+
+if TYPE_CHECKING:
+    import pandas as pd
 
 _FOLDER = "changed_settings"
 _FORMAT = 2
-
-
-class Comparison(NamedTuple):
-    """What the points of an experiment are compared with. The fields are those of a ``Sweep``."""
-
-    default: Sequence[Trial]
-    default_values: Mapping[str, Any]
-    values: Sequence[Mapping[str, Any]]
-    reference: str
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,8 +36,9 @@ class ChangedExperiment:
     Attributes:
         name: The stem of its output files.
         script: The name of the script.
-        changes: The command-line arguments that change its settings.
+        changes: The command-line arguments that change its settings. Files are named without their folders.
         points: The rows at each value of a sweep. Any other change has one point.
+        comparisons: What the points are compared with.
         uses_recorded_runs: Whether runs that the folder lacks are taken from the project's results.
     """
 
@@ -55,13 +48,13 @@ class ChangedExperiment:
     changes: Sequence[str]
     change_note: str
     seeds: Sequence[int]
-    points: Sequence[Sequence[Trial]]
-    comparisons: Sequence[Comparison]
+    points: Sequence[Plan]
+    comparisons: Sequence[Sweep]
     uses_recorded_runs: bool
 
     @property
     def title(self) -> str:
-        edits = [edit for trial in self.points[0] for edit in trial.config.edits]
+        edits = [edit for trial, _ in self.points[0] for edit in trial.config.edits]
         changes = [shlex.join(self.changes), f"edited code ({edit_hash(edits)})" if edits else ""]
         return f"{self.script} with {' and '.join(filter(None, changes))}"
 
@@ -70,53 +63,43 @@ class ChangedExperiment:
         preset = ["--preset", self.preset] if self.preset else []
         return [*preset, *self.changes, "--seeds", *map(str, self.seeds)]
 
-    def _results(self, folder: Path, trials: Sequence[Trial]) -> Results:
-        also = [default_folder()] if self.uses_recorded_runs else []
-        rows = load_rows([(trial, self.seeds) for trial in trials], [folder, *also])
-        return Results(self.preset, rows, " ".join(self.changes), self.change_note, folder=folder, name=self.name)
+    def _sources(self, folder: Path) -> dict[str, Any]:
+        names = {"study": self.script, "preset": self.preset, "changes": shlex.join(self.changes)}
+        folders = [folder, *([default_folder()] if self.uses_recorded_runs else [])]
+        return {"folders": folders, "further_seeds": self.seeds, "change_note": self.change_note, **names}
 
-    def load(self, folder: Path) -> list[Results]:
-        """Return the results at each point."""
-        return [self._results(folder, trials) for trials in self.points]
+    def load(self, folder: Path) -> list["pd.DataFrame"]:
+        """Return the full log at each point."""
+        from experiments.study.log import planned_log  # training needs no pandas
 
-    def sweeps(self, folder: Path) -> list[Sweep]:
-        """Return those of its comparisons that have runs on both sides."""
-        changed = self.load(folder)
-        sweeps = [
-            Sweep(
-                Point(each.default_values, self._results(folder, each.default)),
-                [*map(Point, each.values, changed)],
-                each.reference,
-            )
-            for each in self.comparisons
-        ]
-        return [sweep for sweep in sweeps if sweep.series]
+        logs = [planned_log(plan, full=True, **self._sources(folder)) for plan in self.points]
+        swept = self.comparisons[0].points if self.comparisons and len(logs) > 1 else ()
+        for log, point in zip(logs, swept, strict=False):
+            log["change_note"] = f"{self.change_note} These rows have {values_text(point.values)}.".strip()
+        return logs
+
+    def sweeps(self, folder: Path) -> list["pd.DataFrame"]:
+        """Return the logs of those of its comparisons that have runs on both sides."""
+        return [log for sweep in self.comparisons if len(log := sweep.log(**self._sources(folder)))]
 
 
 def remember(
-    folder: Path | str,
-    name: str,
-    *,
-    script: str,
-    changes: Sequence[str],
-    points: Sequence[Results],
-    sweeps: Sequence[Sweep],
+    folders: Sequence[Path | str], name: str, points: Sequence[Plan], sweeps: Sequence[Sweep], **fields: Any
 ) -> None:
-    """Write the file of one command. The runs are complete without it, so a failure is only a warning."""
-    rows = [row for results in (*points, *(sweep.default.results for sweep in sweeps)) for row in results.rows]
-    fields = {
-        "format": _FORMAT,
-        "script": script,
-        "preset": points[0].preset,
-        "changes": list(changes),
-        "change_note": points[0].change_note,
-        "seeds": sorted({seed for row in rows for seed in row.seeds}),
-        "uses_recorded_runs": any(row.borrowed for row in rows),
-        "points": [*map(store_trials, points)],
+    """Write the file of one command into the first folder. Its runs do not need it, so a failure is only a warning.
+
+    ``fields`` are the script, preset, changes and change_note of a ``ChangedExperiment``.
+    """
+    configs = [config for plan in (*points, *(sweep.default.plan for sweep in sweeps)) for config in planned_runs(plan)]
+    lacking = [config for config, run in zip(configs, find_runs(configs, folders[:1]), strict=True) if run is None]
+    fields |= {
+        "seeds": sorted({config.seed for config in configs}),
+        "uses_recorded_runs": any(find_runs(lacking, folders[1:])),
+        "points": [*map(store_plan, points)],
         "comparisons": [*map(store_sweep, sweeps)],
     }
     try:
-        write({Path(folder, _FOLDER, f"{name}.json"): json.dumps(fields) + "\n"})
+        write({Path(folders[0], _FOLDER, f"{name}.json"): json.dumps({"format": _FORMAT} | fields) + "\n"})
     except (ConfigError, TypeError) as error:  # TypeError: an option of a user's method that JSON cannot hold
         warnings.warn(f"the folder's page will lack this experiment: {one_line(error)}", stacklevel=2)
 
@@ -127,32 +110,36 @@ def _read(path: Path) -> ChangedExperiment:
         fields = migrate_changed_settings(fields, path.parents[1])
     else:
         checked_format(path, fields["format"], _FORMAT)
-
-    def trials(stored: Sequence[StoredTrial]) -> list[Trial]:
-        return [*map(read_trial, stored)]
-
+    seeds = [*map(int, fields["seeds"])]
+    points = [read_plan(stored, seeds) for stored in fields["points"]]
     # The page is sent to others, so it names the user's files without their folders.
     changes, change_note = [*map(str, fields["changes"])], str(fields["change_note"])
     for change in changes:
-        change_note = change_note.replace(change, file_name_only(change))
+        change_note = change_note.replace(change, without_folder(change))
     return ChangedExperiment(
         name=path.stem,
         script=str(fields["script"]),
         preset=str(fields["preset"]),
-        changes=[*map(file_name_only, changes)],
+        changes=[*map(without_folder, changes)],
         change_note=change_note,
-        seeds=[*map(int, fields["seeds"])],
-        points=[*map(trials, fields["points"])],
-        comparisons=[Comparison(**each | {"default": trials(each["default"])}) for each in fields["comparisons"]],
+        seeds=seeds,
+        points=points,
+        comparisons=[
+            Sweep(
+                Point(dict(each["default_values"]), read_plan(each["default"], seeds)),
+                [Point(dict(values), plan) for values, plan in zip(each["values"], points, strict=True)],
+                str(each["reference"]),
+            )
+            for each in fields["comparisons"]
+        ],
         uses_recorded_runs=bool(fields["uses_recorded_runs"]),
     )
 
 
 def _joined(one: ChangedExperiment, other: ChangedExperiment) -> ChangedExperiment:
     return replace(
-        one,
+        max(one, other, key=lambda each: len(each.comparisons)),
         seeds=sorted({*one.seeds, *other.seeds}),
-        comparisons=max(one.comparisons, other.comparisons, key=len),
         uses_recorded_runs=one.uses_recorded_runs or other.uses_recorded_runs,
     )
 
@@ -163,7 +150,7 @@ def changed_experiments(folder: Path) -> list[ChangedExperiment]:
     for path in sorted((folder / _FOLDER).glob("[!.]*.json")):
         try:
             experiment = _read(path)
-            keys = [trial.config.key for trials in experiment.points for trial in trials]
+            keys = [trial.config.key for plan in experiment.points for trial, _ in plan]
         except (ConfigError, OSError, ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
             warnings.warn(f"{path} is left out, because it cannot be read ({one_line(error)})", stacklevel=2)
             continue

@@ -8,11 +8,8 @@ from typing import Any
 from aldsgd.records.keys import key
 from aldsgd.records.store import RunStore
 from experiments.running.record import named_code
-from experiments.shared.trials import Trial
-from experiments.study.lookup import load_rows
-from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig
-from experiments.study.sweep import CODE, Point, Sweep
+from experiments.study.sweep import CODE, Plan, Point, Sweep
 
 #: The fields of a record that have the hashes of the user's method, model and data function.
 _HASHES = ("method_source", "model_source", "data_source")
@@ -47,18 +44,13 @@ def _describe_versions(record: Mapping[str, Any], earlier: Mapping[str, Any]) ->
     ]
 
 
-def against_earlier_version(results: Results, folder: Path | str) -> Sweep | None:
-    """Return the runs of custom code beside those of its earlier version, or None if they have no seed in common."""
-    store, rows, notes = RunStore(folder), [], [results.change_note]
-    for row in results.rows:
-        record = row.config.record()
+def against_earlier_version(plan: Plan, folder: Path | str) -> Sweep | None:
+    """Return the rows of custom code beside those of its earlier version, or None if the folder has no earlier one."""
+    store, unedited, notes = RunStore(folder), [], []
+    for trial, seeds in plan:
+        record = trial.config.record()
         earlier = _earlier_record(record, store) if named_code(record) else record
-        if described := _describe_versions(record, earlier):
-            trial = Trial(row.label, RecordedConfig(earlier).but(seed=0), row.comparison, baseline=row.trial.baseline)
-            rows += load_rows([(trial, row.seeds)], [folder], list(row.runs))
-            notes += described
-        else:
-            rows.append(row)
-    edited = replace(results, change_note=" ".join(filter(None, dict.fromkeys(notes))))
-    sweep = Sweep(Point({CODE: "unedited"}, results.with_rows(rows)), [Point({CODE: "edited"}, edited)])
-    return sweep if sweep.series else None
+        notes += (described := _describe_versions(record, earlier))
+        unedited.append((replace(trial, config=RecordedConfig(earlier).but(seed=0)) if described else trial, seeds))
+    default, points = Point({CODE: "unedited"}, unedited), [Point({CODE: "edited"}, plan)]
+    return Sweep(default, points, note=" ".join(dict.fromkeys(notes))) if notes else None

@@ -15,11 +15,9 @@ from experiments.study.catalogue import default_folder, studies_of
 from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
-from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, as_flags, describe
-from experiments.study.results import Results
-from experiments.study.stored_trials import RecordedConfig, store_trials
-from experiments.study.sweep import make_sweep, store_sweep
+from experiments.study.stored_trials import RecordedConfig, store_plan, store_sweep
+from experiments.study.sweep import Plan, make_sweep
 
 
 def _flatten(stored: Mapping[str, Any]) -> Overrides:
@@ -77,16 +75,17 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
     folders: list[Path | str] = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
     records = [run.config for run in RunStore(folder).runs()]
 
-    def load(changes: Record, records: Sequence[Record]) -> Results:
-        trials = _trials(study, fields, changes, records)
-        return Results(preset, load_rows([(trial, seeds) for trial in trials], folders))
+    def load(changes: Record, records: Sequence[Record]) -> Plan:
+        return [(trial, seeds) for trial in _trials(study, fields, changes, records)]
 
     changes, overrides = fields["overrides"], _flatten(fields["overrides"])
     changed, sweeps = load(changes, records), []
     for default in fields["defaults"]:
         # The defaults of a user's method are not known without importing it.
         is_known = default["method_options"] == changes["method_options"] or ":" not in str(changes["methods"])
-        taken = [] if is_known else [_settings(row.record) for row in changed.rows if ":" in row.config.method]
+        taken = (
+            [] if is_known else [_settings(trial.config.record()) for trial, _ in changed if ":" in trial.config.method]
+        )
         others = load(default, [record for record in records if _settings(record) not in taken])
         sweeps.append(make_sweep(others, [changed], reference="default" if is_known else "other value"))
     return {
@@ -94,6 +93,6 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
         "changes": as_flags(shareable(overrides) | ({"link": fields["link"]} if fields["link"] else {})),
         "change_note": describe(overrides),
         "seeds": seeds,
-        "points": [store_trials(changed)],
-        "comparisons": [store_sweep(sweep) for sweep in sweeps if sweep.series][:1],
+        "points": [store_plan(changed)],
+        "comparisons": [store_sweep(sweep) for sweep in sweeps if len(sweep.log(folders))][:1],
     }

@@ -1,6 +1,6 @@
 """Trials as JSON. A trial that is read back imports nothing, even if its method, model or data is a user's module."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from aldsgd.method.catalogue import Method, Options
@@ -8,9 +8,7 @@ from aldsgd.support.as_python import tuples
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.record import COMMON_OPTIONS
 from experiments.shared.trials import Trial
-from experiments.study.results import Results
-
-StoredTrial = Mapping[str, Any]
+from experiments.study.sweep import Plan, Sweep
 
 
 class RecordedConfig(RunConfig):
@@ -44,13 +42,28 @@ class RecordedConfig(RunConfig):
         return self.record().get("graph") is not None
 
 
-def store_trials(results: Results) -> list[StoredTrial]:
+def store_plan(plan: Plan) -> list[dict[str, Any]]:
     return [
-        {"label": row.label, "comparison": row.comparison, "baseline": row.trial.baseline, "run": row.config.record()}
-        for row in results.rows
+        {"label": trial.label, "comparison": trial.comparison, "baseline": trial.baseline, "run": trial.config.record()}
+        for trial, _ in plan
     ]
 
 
-def read_trial(stored: StoredTrial) -> Trial:
-    config = RecordedConfig(stored["run"]).but(seed=0)
-    return Trial(str(stored["label"]), config, str(stored["comparison"]), stored["baseline"])
+def read_plan(stored: Sequence[Mapping[str, Any]], seeds: Sequence[int]) -> Plan:
+    return [
+        (
+            Trial(str(row["label"]), RecordedConfig(row["run"]).but(seed=0), str(row["comparison"]), row["baseline"]),
+            seeds,
+        )
+        for row in stored
+    ]
+
+
+def store_sweep(sweep: Sweep) -> dict[str, Any]:
+    """Return what a sweep adds to the plans of its points."""
+    return {
+        "default": store_plan(sweep.default.plan),
+        "default_values": sweep.default.values,
+        "values": [point.values for point in sweep.points],
+        "reference": sweep.reference,
+    }

@@ -1,115 +1,150 @@
 """A sweep: the same rows at several values of one or two settings, each paired by seed with the default."""
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from functools import cached_property
-from typing import Any, NamedTuple
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from aldsgd.support.statistics import Interval
+from aldsgd.tables.setting import block_names, listed
+from aldsgd.tables.words import symbol, without_folder
 from experiments.running.configuration import NAMES, RunConfig
+from experiments.shared.trials import Trial
 from experiments.study.changing import options_of
-from experiments.study.results import Measure, Results, Row
-from experiments.study.stored_trials import store_trials
+from experiments.study.lookup import find_runs
 
+if TYPE_CHECKING:
+    import pandas as pd
+
+#: Each row of a table, with the seeds that are planned for it.
+Plan = Sequence[tuple[Trial, Sequence[int]]]
 #: The name under which an edit of the source code appears among the settings.
 CODE = "code"
 #: Fields that differ only because another setting was changed.
 _DERIVED = ("lr_drops", "eval_every", "disconnected", "edits")
 
 
+def value_text(value: Any) -> str:
+    if isinstance(value, float):
+        return repr(value).removesuffix(".0")
+    return "none" if value is None else without_folder(str(value))
+
+
+def values_text(values: Mapping[str, Any]) -> str:
+    """Return the values of a point, such as "lambda_N = 0.4, w_N = 0.1"."""
+    return ", ".join(f"{symbol(name)} = {value_text(value)}" for name, value in values.items())
+
+
 class Point(NamedTuple):
-    """The results with these values of the swept settings."""
+    """The rows with these values of the swept settings."""
 
     values: Mapping[str, Any]
-    results: Results
+    plan: Plan
 
 
-class Outcome(NamedTuple):
-    """One row at one point. ``baseline`` is the row that its study subtracts from it, at the same point."""
+class Sweep(NamedTuple):
+    """Some points, and the default that is subtracted from each. A changed setting or an edit has one point.
 
-    values: Mapping[str, Any]
-    row: Row
-    baseline: Row | None
-
-    @property
-    def diverged_seeds(self) -> list[int]:
-        return [seed for seed, run in self.row.runs.items() if run.meta.get("extra", {}).get("diverged") is not None]
-
-
-@dataclass(frozen=True)
-class Series:
-    """One row of a study at the default and at each point."""
-
-    default: Outcome
-    changed: Sequence[Outcome]
-
-    def is_default(self, outcome: Outcome) -> bool:
-        return outcome.row.config.key == self.default.row.config.key
-
-    @property
-    def affected(self) -> list[Outcome]:
-        return [outcome for outcome in self.changed if not self.is_default(outcome)]
-
-    @property
-    def outcomes(self) -> list[Outcome]:
-        """All outcomes. The default comes first, unless it is one of the points."""
-        return [*self.changed] if any(map(self.is_default, self.changed)) else [self.default, *self.changed]
-
-    def effect(self, outcome: Outcome, measure: Measure) -> Interval | None:
-        """Return an outcome minus the default, paired by seed. None for the default itself, and after divergence."""
-        if self.is_default(outcome) or outcome.diverged_seeds or self.default.diverged_seeds:
-            return None
-        return outcome.row.minus(self.default.row, measure)
-
-
-@dataclass(frozen=True)
-class Sweep:
-    """The results at some points, and at the default. A changed setting, or an edit, is a sweep with one point."""
+    Attributes:
+        reference: What the table calls the default.
+        note: Sentences for the caption.
+    """
 
     default: Point
     points: Sequence[Point]
-    #: What the table calls ``default``.
     reference: str = "default"
+    note: str = ""
 
-    @property
-    def names(self) -> list[str]:
-        """The settings that differ between the points and the default."""
-        return list(self.default.values)
-
-    @property
-    def compared_rows(self) -> list[Row]:
-        """The rows that the settings affect, with their defaults and baselines, whether or not they have runs."""
-        affected = (series for series in _align(self.default, self.points) if series.affected)
-        outcomes = (outcome for series in affected for outcome in series.outcomes)
-        return [row for outcome in outcomes for row in (outcome.row, outcome.baseline) if row]
-
-    @cached_property
-    def series(self) -> list[Series]:
-        """The rows that the settings affect, if they have a recorded seed in common with the default."""
+    def compared(self) -> list[Point]:
+        """Return the default and the points with only the rows that the settings affect, and their baselines."""
+        varying = _varying(self.default.plan)
+        pairs = [pair for point in self.points for pair in _changed_trials(self.default.plan, point.plan)]
+        places = {_place(trial, varying, label) for _, trial in pairs for label in (trial.label, trial.baseline)}
         return [
-            series
-            for series in _align(self.default, self.points)
-            if any(outcome.row.runs.keys() & series.default.row.runs.keys() for outcome in series.affected)
+            Point(values, [(trial, seeds) for trial, seeds in plan if _place(trial, varying, trial.label) in places])
+            for values, plan in (self.default, *self.points)
         ]
 
+    def log(self, folders: Sequence[Path | str], further_seeds: Sequence[int] = (), **constants: Any) -> "pd.DataFrame":
+        """Return the full log of the compared rows. It is empty unless a changed run has its default run.
 
-def _align(default: Point, points: Sequence[Point]) -> list[Series]:
-    """Follow each row of the default through the points."""
-    # A graph or a model that all rows share may be what is swept.
-    rows = default.results.rows
-    varying = [name for name in ("graph", "model") if len({getattr(row.config, name) for row in rows}) > 1]
+        A ``method`` is a row of the study at one point. ``baseline`` names its baseline at that point, and ``default``
+        the same row at the default. ``series`` is the same at all points, and consists of a ``group`` and a ``name``.
+        ``values`` are those of the ``point``, whose number is 0 for the default. Rows that are only baselines are
+        ``hidden``. The other arguments are those of ``planned_log``.
+        """
+        import pandas as pd  # training needs none
 
-    def place(row: Row) -> tuple[str, ...]:
-        return row.config.dataset, row.trial.comparison, row.label, *(getattr(row.config, name) for name in varying)
+        from experiments.study.log import planned_log
 
-    def outcomes(point: Point) -> dict[tuple[str, ...], Outcome]:
-        return {place(row): Outcome(point.values, row, point.results.baseline_of(row)) for row in point.results.rows}
+        points = self.compared()
+        logs = [planned_log(point.plan, folders, further_seeds, full=True, **constants) for point in points]
+        if logs[0].empty:
+            return logs[0]
+        log = pd.concat([each.assign(point=i) for i, each in enumerate(logs) if len(each)], ignore_index=True).copy()
+        blocks = log[["dataset", "model", "graph", "comparison"]]
+        blocks = blocks.assign(**{name: "" for name in ("graph", "model") if name not in _varying(self.default.plan)})
+        distinct = blocks.drop_duplicates()
+        group = blocks.merge(distinct.assign(group=block_names(distinct)), "left")["group"]
+        prefix, setting = (
+            (group + ": ").where(group != "", ""),
+            log["point"].map(lambda i: values_text(points[i].values)),
+        )
+        log = log.assign(
+            group=group,
+            name=log["method"],
+            series=prefix + log["method"],
+            setting=setting,
+            values=log["point"].map(lambda i: points[i].values),
+            method=prefix + log["method"] + ", " + setting,
+            baseline=(prefix + log["baseline"] + ", " + setting).where(log["baseline"] != "", ""),
+        )
 
-    at_points = [outcomes(point) for point in points]
-    return [
-        Series(outcome, [at_point[where] for at_point in at_points if where in at_point])
-        for where, outcome in outcomes(default).items()
-    ]
+        at_default = log[log["point"] == 0].drop_duplicates(["series", "seed"])
+        default_key = log[["series", "seed"]].merge(at_default, "left")["key"]
+        affected = log.loc[default_key.notna() & (log["key"] != default_key), "series"]
+        if affected.empty:
+            return log[:0]
+        # A point that has the default's runs takes its place.
+        defaults = log[log["key"] == default_key].groupby("series")["method"].last()
+        log = log.assign(default=log["series"].map(defaults), hidden=~log["series"].isin(affected))
+        log = log[(log["point"] > 0) | (log["method"] == log["default"]) | log["hidden"]]
+        log = log.drop_duplicates(["method", "seed", "epoch", "worker"], keep="last")
+        order = {name: index for index, name in enumerate(at_default["series"].unique())}
+        log = log.iloc[log["series"].map(order).to_numpy().argsort(kind="stable")]
+
+        planned = {config.key: config for point in points for config in planned_runs(point.plan)}
+        missing = sum(run is None for run in find_runs([*planned.values()], folders))
+        return log.assign(planned_runs=len(planned), missing_runs=missing, **self._words())
+
+    def _words(self) -> dict[str, str]:
+        """Return the columns from which the table and the figure take their title and their caption."""
+        names = list(self.default.values)
+        if names == [CODE]:
+            return {"title": "Effect of the edit", "reference": "unedited", "note": self.note}
+        subject = values_text(self.points[0].values) if len(self.points) == 1 else listed(map(symbol, names))
+        note = f"The {self.reference} is {values_text(self.default.values)}."
+        return {"title": f"Effect of {subject}", "reference": self.reference, "note": note}
+
+
+def planned_runs(plan: Plan) -> list[RunConfig]:
+    return [trial.config.but(seed=seed) for trial, seeds in plan for seed in seeds]
+
+
+def _varying(plan: Plan) -> list[str]:
+    """Return the fields that distinguish blocks. A graph or a model that all rows share may be what is swept."""
+    return [name for name in ("graph", "model") if len({getattr(trial.config, name) for trial, _ in plan}) > 1]
+
+
+def _place(trial: Trial, varying: Sequence[str], label: str | None) -> tuple[Any, ...]:
+    dataset, model, graph, comparison = trial.group
+    return dataset, comparison, label, "graph" in varying and graph, "model" in varying and model
+
+
+def _changed_trials(default: Plan, changed: Plan) -> list[tuple[Trial, Trial]]:
+    """Return each row that has other runs than at the default, after that row of the default."""
+    varying = _varying(default)
+    before = {_place(trial, varying, trial.label): trial for trial, _ in default}
+    pairs = [(before.get(_place(trial, varying, trial.label), trial), trial) for trial, _ in changed]
+    return [(one, other) for one, other in pairs if one.config.key != other.config.key]
 
 
 def _settings_of(config: RunConfig) -> dict[str, Any]:
@@ -119,35 +154,22 @@ def _settings_of(config: RunConfig) -> dict[str, Any]:
 
 
 def make_sweep(
-    default: Results | None, changed: Sequence[Results], names: Sequence[str] = (), *, reference: str = "default"
+    default: Plan | None, changed: Sequence[Plan], names: Sequence[str] = (), *, reference: str = "default"
 ) -> Sweep:
-    """Return the sweep of planned results. Without ``names``, it is over all settings in which they differ.
+    """Return the sweep of some plans. Without ``names``, it is over all settings in which they differ.
 
     If the settings are not valid with their defaults, ``default`` is None, and the first point takes its place.
     """
     if default is None:
         default, reference = changed[0], "first value"
     default_values: dict[str, Any] = {}
-    changed_values: list[dict[str, Any]] = []
-    for results in changed:
-        changed_values.append({})
-        for series in _align(Point({}, default), [Point({}, results)]):
-            for outcome in series.affected:
-                before, after = _settings_of(series.default.row.config), _settings_of(outcome.row.config)
-                for name in names or after:
-                    if after.get(name) != before.get(name):
-                        default_values.setdefault(name, before.get(name))
-                        changed_values[-1].setdefault(name, after.get(name))
+    changed_values: list[dict[str, Any]] = [{} for _ in changed]
+    for plan, values in zip(changed, changed_values, strict=True):
+        for pair in _changed_trials(default, plan):
+            before, after = (_settings_of(trial.config) for trial in pair)
+            for name in (name for name in names or after if after.get(name) != before.get(name)):
+                default_values.setdefault(name, before.get(name))
+                values.setdefault(name, after.get(name))
     default_values = {name: default_values[name] for name in names or default_values if name in default_values}
-    points = [Point(default_values | values, results) for values, results in zip(changed_values, changed, strict=True)]
+    points = [Point(default_values | values, plan) for values, plan in zip(changed_values, changed, strict=True)]
     return Sweep(Point(default_values, default), points, reference)
-
-
-def store_sweep(sweep: Sweep) -> dict[str, Any]:
-    """Return, for JSON, what a sweep adds to the trials of its points."""
-    return {
-        "default": store_trials(sweep.default.results),
-        "default_values": sweep.default.values,
-        "values": [point.values for point in sweep.points],
-        "reference": sweep.reference,
-    }

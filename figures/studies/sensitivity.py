@@ -1,63 +1,59 @@
 """Accuracy over AL-DSGD's coefficients, and over each method's learning rate."""
 
-import numpy as np
+import pandas as pd
+import seaborn as sns
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 
+from aldsgd.plots import palette, seeds, style
+from aldsgd.plots.curves import draw_curves
+from aldsgd.tables.headings import shown_label
+from aldsgd.tables.setting import describe_setting
+from experiments.report.study_table import study_runs
 from experiments.shared.setups.paper import sweep_of
-from experiments.study.results import Results
-from figures import style
-from figures.common import Figure, figure, finish
-from figures.style import ends
+
+QUANTITY = "mean worker's test accuracy (%)"
 
 
-def coefficient_map(axes: Axes, runs: Results, best: str, degree: str) -> None:
+def coefficient_map(axes: Axes, runs: pd.DataFrame, best: str, degree: str) -> None:
     """Draw the mean worker's accuracy as a grid of numbers over the two coefficients ``best`` and ``degree``."""
+    if len(runs):
+        cells = runs.groupby([degree, best])
+        grid, diverged = cells["value"].mean(skipna=False).unstack(), cells["diverged"].any().unstack(fill_value=False)
+        text = {"annot": True, "fmt": ".1f", "annot_kws": {"fontsize": style.small()}}
+        sns.heatmap(grid, cmap="Blues", vmin=0, vmax=100, cbar=False, ax=axes, **text)
+        for row, column in zip(*diverged.to_numpy().nonzero(), strict=True):
+            axes.text(column + 0.5, row + 0.5, "×", ha="center", va="center", color=style.ALERT)
+        axes.invert_yaxis()
+        axes.tick_params(labelrotation=0)
     axes.set(xlabel=f"{best} (lowest-loss leader)", ylabel=f"{degree} (highest-degree leader)")
     axes.grid(False)
-    if not runs:
-        axes.text(0.5, 0.5, "not measured", transform=axes.transAxes, ha="center")
-        return
-    grid = 100 * runs.frame.groupby([degree, best])["mean"].agg(lambda seeds: seeds.mean(skipna=False)).unstack()
-    axes.pcolormesh(grid.to_numpy(), cmap="Blues", vmin=0, vmax=100)
-    for (row, column), accuracy in np.ndenumerate(grid.to_numpy()):
-        axes.text(
-            column + 0.5,
-            row + 0.5,
-            f"{accuracy:.1f}" if np.isfinite(accuracy) else "\N{EN DASH}",
-            ha="center",
-            va="center",
-            color="white" if accuracy > 55 else "black",
-            fontsize=style.small(),
-        )
-    axes.set_xticks(np.arange(grid.shape[1]) + 0.5, [f"{value:g}" for value in grid.columns])
-    axes.set_yticks(np.arange(grid.shape[0]) + 0.5, [f"{value:g}" for value in grid.index])
 
 
-def learning_rates(axes: Axes, runs: Results) -> None:
-    """Draw each method's accuracy against the learning rate."""
-    rates = sorted(runs.field("lr"))
-    for place, variant in enumerate(runs.variants):
-        mean, half = ends([runs.select(variant=variant, lr=rate).interval("mean") for rate in rates])
-        low, high = np.clip(mean - half, 0, 100), np.clip(mean + half, 0, 100)
-        style.curve(axes, place, variant, rates, mean, low, high, of=len(runs.variants))
-    axes.set(xscale="log", xlabel="learning rate", ylabel="mean worker's test accuracy (%)")
-    axes.set_xticks(rates, [f"{rate:g}" for rate in rates])
-    axes.minorticks_off()
-
-
-@figure("sensitivity")
-def draw(runs: Results) -> Figure:
+def plot(log: pd.DataFrame) -> Figure:
     """Two maps of the coefficients, and one panel of learning rates."""
-    weights_only, force_only, by_rate = (
-        runs.with_rows(row for row in runs.recorded_rows if sweep_of(row.record) == sweep)
-        for sweep in ("weights", "forces", "lr")
+    runs = study_runs(log)
+    panel = runs["run"].map(lambda run: sweep_of(run.config)).map({"weights": "a", "forces": "b", "lr": "c"})
+    runs = runs.assign(
+        panel=panel, method=runs["variant"].map(shown_label), value=100 * runs["mean"], quantity=QUANTITY
     )
-    fig, ((weights, force, rates),) = style.grid(1, 3, 2.9, 2.0, width_ratios=(1, 1, 1.25))
-    coefficient_map(weights, weights_only, "c1", "c2")
-    coefficient_map(force, force_only, "p1", "p2")
-    learning_rates(rates, by_rate)
+    figure, ((weights, force, rates),) = style.grid(1, 3, 2.9, 2.0, width_ratios=(1, 1, 1.25))
+    coefficient_map(weights, runs[panel == "a"], "c1", "c2")
+    coefficient_map(force, runs[panel == "b"], "p1", "p2")
+    if len(by_rate := runs[panel == "c"]):
+        looks = palette.looks(by_rate)
+        draw_curves(rates, by_rate.assign(x=by_rate["lr"]), looks)
+        rates.set(xscale="log", xlabel="learning rate", ylabel=QUANTITY)
+        rates.set_xticks(by_rate["lr"].unique(), [f"{rate:g}" for rate in by_rate["lr"].unique()])
+        rates.minorticks_off()
+        style.key(figure, seeds.handles(looks, by_rate), 3)
     weights.set_title("(a) accuracy (%), weights only")
     force.set_title("(b) accuracy (%), force only")
     rates.set_title("(c) learning rates")
-    note = "(a) and (b) show the mean worker under AL-DSGD; (b) applies the force before the averaging"
-    return finish(fig, runs, by_rate.variants, note=note)
+    return style.describe(
+        figure,
+        runs[["panel", "quantity", "method", "seed", "c1", "c2", "p1", "p2", "lr", "diverged", "value"]],
+        "(a) and (b) show the mean worker under AL-DSGD, and × where a seed diverged; (b) applies the force before the "
+        "averaging. In (c), bars give the 95 % interval, and a curve ends where a seed diverged.",
+        describe_setting(log),
+    )

@@ -35,14 +35,14 @@ Cost: one CPU core; 510 runs of about 1 s.
 import math
 
 import numpy as np
+import pandas as pd
 
-from aldsgd.records.runs import Run
 from aldsgd.support.statistics import mean_interval, position
-from experiments.report.columns import MEAN, WORST, Column, Line, by_label, versus
+from aldsgd.tables.paired import Measure, differences
+from experiments.report.study_table import MEAN, WORST, by_label, study_runs, versus
 from experiments.running.configuration import DEFAULTS, RunConfig
 from experiments.running.script import script
 from experiments.shared.scales import CPU_FASHION, FORMS, PAPER_CIFAR10, SMOKE, Entry, method
-from experiments.study.results import Results
 
 CPU = CPU_FASHION.but(
     train_images=3000, test_images=1000, epochs=4, lr_drops=((2, 0.1), (3, 0.1)), eval_every=1, interim_images=200
@@ -56,6 +56,8 @@ FURTHER = (
 )  # fmt: skip
 #: How many times slower one worker is.
 FACTORS = (1.5, 2.0, 3.0, 10.0)
+SYNCHRONOUS = versus(variant=lambda runs: runs["variant"].map(lambda variant: FORMS.get(variant, "")))
+WITHOUT_LEADERS = versus(variant=lambda runs: np.where(runs["algorithm"] == "async_aldsgd", "ADSGD", ""))
 
 
 def one_slow(factor: float) -> str:
@@ -92,27 +94,26 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def gains(results: Results, variant: str, other: str) -> dict[float, dict[int, float]]:
-    """Return one worker's slowdown, ascending -> seed -> the mean worker's gain of one method over another."""
-    found = {}
-    for part in results.conditions:
-        record = part.first.row.record
+def gains(runs: pd.DataFrame, variant: str) -> dict[float, dict[int, float]]:
+    """Return one worker's slowdown, ascending -> seed -> the mean worker's gain over the synchronous form."""
+    found: dict[float, dict[int, float]] = {}
+    for row in differences(runs, "mean", SYNCHRONOUS).query("variant == @variant").itertuples():
+        record = row.run.config
         slowdown = {0: 1.0, 1: record.get("slowdown", DEFAULTS["slowdown"])}.get(record.get("stragglers", 0))
-        gain = part.select(variant=variant).minus(part.select(variant=other), "mean")
-        if gain and slowdown and not record.get("times"):
-            found[slowdown] = gain
+        if slowdown and not record.get("times"):
+            found.setdefault(slowdown, {})[row.seed] = row.value
     return dict(sorted(found.items()))
 
 
-def crossing(factors: list[float], differences: list[float]) -> float | None:
+def crossing(factors: list[float], gains: list[float]) -> float | None:
     """The factor at which a difference, linear in its logarithm, last passes zero upwards; 1 where it never is below,
     None where it ends there."""
-    behind = [i for i, difference in enumerate(differences) if difference <= 0]
+    behind = [i for i, gain in enumerate(gains) if not gain > 0]  # so is a run that diverged
     if not behind:
         return factors[0]
     if (i := behind[-1]) == len(factors) - 1:
         return None
-    share = -differences[i] / (differences[i + 1] - differences[i])
+    share = 1 if math.isnan(gains[i]) else -gains[i] / (gains[i + 1] - gains[i])
     return math.exp(math.log(factors[i]) + share * (math.log(factors[i + 1]) - math.log(factors[i])))
 
 
@@ -127,9 +128,9 @@ def overtaking(by_factor: dict[float, dict[int, float]]) -> tuple[float | None, 
     return first, [crossing(factors, [by_factor[k][seed] for k in factors]) for seed in sorted(seeds)]
 
 
-def sentence(runs: Results, variant: str) -> str:
+def sentence(runs: pd.DataFrame, variant: str) -> str:
     """At which factor a method overtakes its synchronous form, in words."""
-    first, found = overtaking(gains(runs, variant, FORMS[variant]))
+    first, found = overtaking(gains(runs, variant))
     start = "at none of the factors" if first is None else f"from {first:g} times on"
     never = sum(k is None for k in found)
     if never or not found:
@@ -139,8 +140,9 @@ def sentence(runs: Results, variant: str) -> str:
     return f"{variant} {start}, passing at {math.exp(log.mean):.2f}{spread}"
 
 
-def note(runs: Results) -> str:
-    told = [sentence(runs, variant) for variant in runs.variants if variant in FORMS]
+def note(log: pd.DataFrame) -> str:
+    runs = study_runs(log)
+    told = [sentence(runs, variant) for variant in runs["variant"].unique() if variant in FORMS]
     return (
         "All runs of a condition have the same virtual time. Gradients are counted over all workers. If one worker "
         f"is k times slower, each method overtakes its synchronous form as follows: {'; '.join(told)}. 'From k times "
@@ -150,24 +152,17 @@ def note(runs: Results) -> str:
     )
 
 
-def gradients(run: Run) -> float:
-    return run.final["gradients"]
-
-
-def synchronous_form(line: Line) -> Results:
-    return versus(variant=FORMS.get(line.row.variant))(line)
-
-
-def without_leaders(line: Line) -> Results:
-    return versus(variant="ADSGD" if line.row.variant.startswith("asynchronous AL-DSGD") else None)(line)
-
-
-GRADIENTS = Column.number("gradients", gradients, "{:.0f}")
-LESS_SYNCHRONOUS = Column.less(
-    "mean, less its synchronous form's", synchronous_form, "mean", name="mean gain on waiting"
+table = by_label(
+    [
+        Measure("gradients", "gradients", form="{:.0f}"),
+        MEAN,
+        WORST,
+        Measure("mean worker, minus its synchronous form", "mean", SYNCHRONOUS),
+        Measure("mean worker, minus ADSGD", "mean", WITHOUT_LEADERS),
+    ],
+    note,
+    plotted=(MEAN.heading, WORST.heading),
 )
-LESS_ADSGD = Column.less("mean, less ADSGD's", without_leaders, "mean")
-table = by_label([GRADIENTS, MEAN, WORST, LESS_SYNCHRONOUS, LESS_ADSGD], note, plotted=("mean", "worst"))
 
 
 if __name__ == "__main__":

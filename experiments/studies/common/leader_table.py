@@ -1,38 +1,38 @@
 """The table that the studies on choosing leaders share."""
 
-from aldsgd.support.statistics import mean_by_seed, over_seeds
-from aldsgd.tables.cells import Cell
-from experiments.report.columns import MEGABYTES, RATE, SECONDS, Column, Line, beside_dpsgd, versus
-from experiments.report.runs import REFERENCE
+from dataclasses import replace
+
+import pandas as pd
+
+from aldsgd.tables.means import GAIN
+from aldsgd.tables.paired import Measure, differences
+from experiments.report.study_table import MEGABYTES, RATE, REFERENCE, SECONDS, beside_dpsgd, versus
 
 
-def _over_conditions(line: Line) -> Cell:
-    """Return the worst worker's gain over D-PSGD, averaged over the conditions for each seed."""
-    ours, conditions = line.row.variant, line.results.conditions
-    pairs = [(part.select(variant=ours).first, part.select(variant=REFERENCE).first) for part in conditions]
-    gain = over_seeds(mean_by_seed([one.minus(other, "worst") for one, other in pairs]))
-    return line.unit.gain(gain if len(conditions) > 1 and ours != REFERENCE else None)
+def _over_conditions(runs: pd.DataFrame) -> pd.Series:
+    """Return the worst worker's gain over D-PSGD, averaged for each seed that has it under all of the conditions."""
+    gains = differences(runs, "worst", versus(variant=REFERENCE)).groupby(["variant", "seed"])["value"]
+    count = runs["condition"].nunique()
+    means = runs.join(gains.mean().where(gains.count() == count).rename("gain"), on=["variant", "seed"])["gain"]
+    return means.where((runs["variant"] != REFERENCE) & (count > 1))
 
 
-def _relative_time(line: Line) -> Cell:
-    """Return the modelled time divided by that of D-PSGD, over the seeds that both have."""
-    ours, theirs = line.row.values("seconds"), versus(family=REFERENCE)(line).values("seconds")
-    seeds = ours.keys() & theirs.keys()
-    ratio = sum(ours[seed] for seed in seeds) / sum(theirs[seed] for seed in seeds) if seeds else None
-    return Cell(ratio, "{:.2f}".format)
+def _relative_time(runs: pd.DataFrame) -> pd.Series:
+    """Return the modelled time divided by that of D-PSGD, each summed over the seeds that both have."""
+    pairs = differences(runs, "seconds", versus(family=REFERENCE)).groupby("method")[["seconds", "value"]].sum()
+    return runs["method"].map(pairs["seconds"] / (pairs["seconds"] - pairs["value"]))
 
 
-COLUMNS = (
+table = beside_dpsgd(
     RATE,
     MEGABYTES,
     SECONDS,
-    Column("times D-PSGD's", _relative_time, name="times"),
-    Column(
-        "worst, less D-PSGD's, mean over conditions", _over_conditions, optional=True, name="worst gain in the mean"
+    Measure("time relative to D-PSGD", _relative_time, form="{:.2f}"),
+    Measure(
+        "worst worker, minus D-PSGD, averaged over the conditions",
+        _over_conditions,
+        form=replace(GAIN, better="higher"),
     ),
-)
-table = beside_dpsgd(
-    *COLUMNS,
     note="All methods train for the same number of epochs and are evaluated only at the end. Their modelled time "
     "differs, and is also given relative to D-PSGD under the same condition.",
 )

@@ -20,7 +20,7 @@ trains the narrow ResNet-50 on CIFAR-10 for 200 epochs.
 Cost: one CPU core; 210 runs of about 3 s, 11 minutes in total. Preset mid: 490 runs of about 3 s.
 """
 
-from experiments.report.columns import beside_dpsgd
+from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import MID_FASHION, SMALL, Entry, method
 from experiments.shared.scales import SEEDS as OTHERS

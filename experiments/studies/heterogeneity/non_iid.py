@@ -14,7 +14,7 @@ CIFAR-10 for 200 epochs.
 Cost: one CPU core; 150 runs of about 3 s, 8 minutes in total.
 """
 
-from experiments.report.columns import beside_dpsgd
+from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, every_method
 

@@ -16,11 +16,13 @@ runs of ``sparsity``, so nothing is trained if they are already recorded.
 from functools import partial
 
 import numpy as np
+import pandas as pd
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
-from aldsgd.tables.cells import Cell, Estimate, plus_minus, scaled
-from experiments.report.columns import Column, Line, by_label
+from aldsgd.tables.means import Column
+from aldsgd.tables.paired import Measure
+from experiments.report.study_table import by_label, of_run
 from experiments.running.record import graph_of
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, Entry
@@ -48,16 +50,16 @@ def slope(run: Run) -> float:
     return float(np.polyfit(*by_degree(run), 1)[0])
 
 
-def at_degree(degree: int, line: Line) -> Cell:
-    pairs = map(by_degree, line.row.runs.values())
-    accuracies = np.concatenate([accuracy[degrees == degree] for degrees, accuracy in pairs])
-    return Cell(100 * float(accuracies.mean()) if len(accuracies) else None, "{:.2f}".format)
+def at_degree(degree: int, runs: pd.DataFrame) -> pd.Series:
+    """Return the mean accuracy of each run's workers of one degree, in percent."""
+    own = [accuracy[degrees == degree] for degrees, accuracy in map(by_degree, runs["run"])]
+    return pd.Series([100 * values.mean() if len(values) else np.nan for values in own]).mask(runs["diverged"])
 
 
 table = by_label(
     [
-        Column("points per neighbour", lambda line: Estimate(scaled(line.row.interval(slope), 100), plus_minus)),
-        *(Column(f"degree {degree}", partial(at_degree, degree), optional=True) for degree in range(1, 8)),
+        Measure("points per neighbour", of_run(slope), form=Column(scale=100, digits=2, interval=True)),
+        *(Measure(f"degree {degree}", partial(at_degree, degree), form="{:.2f}") for degree in range(1, 8)),
     ],
     "Points per neighbour: the least-squares slope of a worker's accuracy against its degree in graph A, fitted "
     "once per run. A slope is significant if its interval excludes zero. The other columns give the mean "

@@ -29,9 +29,8 @@ Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shar
 ``final_accuracy`` and ``half_rates``.
 """
 
-from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label, versus
-from experiments.report.primary_comparisons import THREE
-from experiments.report.runs import REFERENCE
+from aldsgd.tables.paired import Measure
+from experiments.report.study_table import AVERAGED, MEGABYTES, RATE, REFERENCE, WORST, by_label, versus
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES, at_own_rates, own_rate
 from experiments.shared.scales import MID, OTHERWISE, SMOKE, Entry, method
@@ -40,6 +39,7 @@ from experiments.shared.setups.paper import CONTROL, HEADLINE
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 #: The rate at which D-PSGD ends highest on the test images, of those that are recorded, on one graph and on three.
 LUCKIEST = 1.6
+THREE = "AL-DSGD, three graphs"
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -56,16 +56,14 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def less(value: str, variant: str, lr: float | None = None) -> Column:
-    """A difference to D-PSGD on one graph or on three, at its own rate or another."""
+def minus(end: Measure, variant: str, lr: float | None = None) -> Measure:
+    """Return the difference from D-PSGD on one graph or on three, at its own learning rate or another."""
     rate = lr or own_rate("resnet_small", variant)
-    return Column.less(f"{value}, less {variant} at {rate:g}", versus(variant=variant, lr=rate), value)
+    return Measure(f"{end.heading}, minus {variant} at {rate:g}", end.value, versus(variant=variant, lr=rate))
 
 
-table = by_label([
-    RATE, WORST, AVERAGED, MEGABYTES, less("averaged", REFERENCE),
-    *(less("worst", variant, lr) for variant in (REFERENCE, CONTROL) for lr in (None, LUCKIEST)),
-])  # fmt: skip
+GAINS = [minus(WORST, variant, lr) for variant in (REFERENCE, CONTROL) for lr in (None, LUCKIEST)]
+table = by_label([RATE, WORST, AVERAGED, MEGABYTES, minus(AVERAGED, REFERENCE), *GAINS])
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ this result depends on BatchNorm, or on training for 20 epochs.
 Cost: one CPU core. Preset mid: 15 runs of about 10 minutes.
 """
 
-from experiments.report.columns import AT_RATES, beside_dpsgd
+from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.rates import at_own_rates
 from experiments.shared.scales import GROUPS, SMOKE, Entry, method

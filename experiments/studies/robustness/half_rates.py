@@ -18,7 +18,7 @@ Cost: one CPU core; 80 runs of 2 to 10 minutes, some of them shared with ``final
 
 from itertools import product
 
-from experiments.report.columns import AT_RATES, beside_dpsgd
+from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES

@@ -20,7 +20,7 @@ full length.
 Cost: one CPU core; 35 runs of about 4 minutes.
 """
 
-from experiments.report.columns import AT_RATES, beside_dpsgd
+from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.rates import at_own_rates, at_shared_rate, own_rate
 from experiments.shared.scales import MOMENTUM, SMOKE, Entry, method

@@ -22,13 +22,18 @@ ranking may or may not change with the learning rate.
 Cost: one CPU core; 460 runs of about 3 s, 25 minutes in total.
 """
 
-from aldsgd.tables.cells import Cell, Table
-from experiments.report.captions import caption, words
-from experiments.report.runs import REFERENCE, require_runs
+import pandas as pd
+
+from aldsgd.tables.cells import Table
+from aldsgd.tables.headings import shown_label
+from aldsgd.tables.means import table_of_lines
+from aldsgd.tables.paired import Measure, paired_lines
+from aldsgd.tables.setting import describe_setting
+from experiments.report.study_table import MEAN, REFERENCE, describe_values, study_runs, title_of, versus
+from experiments.report.tables.searches import best_rows
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
 from experiments.shared.setups.paper import sweep_of
-from experiments.study.results import Results
 
 COEFFICIENTS = {preset: (0.0, 0.3, 0.6, 0.9, 1.25) for preset in ("cpu", "paper")} | {"smoke": (0.0, 1.25)}
 RATES = {"smoke": (0.5, 2), "cpu": (0.25, 0.5, 1, 2, 4, 8), "paper": (0.25, 0.5, 1, 2, 4, 8)}  # times the preset's lr
@@ -54,29 +59,27 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def table(runs: Results) -> Table:
+def table(log: pd.DataFrame) -> Table:
     """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
-    require_runs(runs)
-    unit, rates = runs.unit, runs.where(lambda row: sweep_of(row.record) == "lr")
-    tried = {variant: rates.select(variant=variant) for variant in rates.variants}
-    best = {variant: own.best("mean") for variant, own in tried.items()}
-    rows = [
-        {
-            runs.name: variant,
-            "seeds": Cell(max(len(row.runs) for row in own.rows)),
-            **{f"lr {rate:g}": unit.show(own.select(lr=rate).interval("mean")) for rate in sorted(rates.field("lr"))},
-            "own best lr": Cell(best[variant].row.record["lr"], "{:g}".format),
-            "less D-PSGD's, each at its best": unit.gain(
-                best[variant].less(best.get(REFERENCE, runs.with_rows([])), "mean")
-            ),
-        }
-        for variant, own in tried.items()
+    runs = study_runs(log)
+    runs = runs[runs["run"].map(lambda run: sweep_of(run.config)) == "lr"]
+    runs = runs.assign(configuration=runs["variant"].map(shown_label), condition=0)
+    best = runs[runs["method"].isin(best_rows(runs, ["variant"])["method"])]
+    gains = [
+        Measure("best learning rate", "lr", form="{:g}"),
+        Measure("minus D-PSGD, each at its best learning rate", "mean", versus(variant=REFERENCE)),
     ]
+    lines = {line["configuration"]: line for line in paired_lines(best, [], ["configuration"], with_seeds=True)}
+    parts = [(own, [MEAN._replace(heading=f"lr {rate:g}")]) for rate, own in runs.groupby("lr")]
+    for part in (*parts, (best, gains)):
+        for line in paired_lines(*part, ["configuration"]):
+            lines[line["configuration"]] |= line
     note = (
         "Mean worker's accuracy at each learning rate. The best learning rate is chosen on the same runs, which "
         "favours a method with a flat optimum. The figure shows the sweep of the coefficients."
     )
-    return Table.of(caption(runs, note, words(unit)), rows)
+    caption = f"{describe_setting(log[log['key'].isin(runs['key'])])} {note} {describe_values(runs)}"
+    return table_of_lines(caption, [*lines.values()], title=title_of(log), concise=False)
 
 
 if __name__ == "__main__":

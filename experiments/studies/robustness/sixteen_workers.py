@@ -15,7 +15,7 @@ Expectation: the methods differ less on the denser graphs.
 Cost: one CPU core; 100 runs of about 3 s, 5 minutes in total.
 """
 
-from experiments.report.columns import beside_dpsgd
+from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
 

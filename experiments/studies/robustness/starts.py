@@ -23,7 +23,7 @@ Cost: one CPU core; 80 runs of about 13 s, 17 minutes in total. Other experiment
 
 from typing import Any
 
-from experiments.report.columns import beside_dpsgd
+from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, Entry, method
 
