@@ -11,6 +11,7 @@ from torch import Tensor, nn
 from aldsgd.data.tasks import Loss
 from aldsgd.engines.faster_layers import FasterLayers
 from aldsgd.engines.layers import as_sequential, find_obstacle
+from aldsgd.engines.threaded import Team
 
 #: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
 WARM_UP = 3
@@ -25,6 +26,10 @@ class Loop:
     stateless = False
     #: Samples in a test batch on a CPU: few enough for the activations to stay in the cache.
     test_batch = 100
+    #: Whether each operation serves several workers, and whether several threads may run forward passes at once.
+    is_batched = is_thread_safe = False
+    #: The threads that share the workers during an epoch or an evaluation; see ``aldsgd.training.threads``.
+    team: Team | None = None
 
     def __init__(self, workers):
         self.workers = proxy(workers)  # who hold this engine, and go with the last one that holds them
@@ -37,8 +42,11 @@ class Loop:
         """The same of the workers at the positions ``which`` alone, worker after worker whatever the engine; ``step``:
         one for all, or one for each."""
         steps = [step] * len(which) if isinstance(step, int) else step
-        tasks = [partial(self._gradient, i, inputs[k], targets[k], steps[k]) for k, i in enumerate(which)]
+        # By ``data``, a model that changes its batch in place does not outdate those of backward passes under way.
+        tasks = [partial(self._gradient, i, inputs[k].data, targets[k].data, steps[k]) for k, i in enumerate(which)]
         losses = self.run_all(tasks)
+        if self.team and not self.team.takes_turns and which:  # a method may draw next, whichever worker was the last
+            self.workers.reseed("torch", self.workers.hosted[which[-1]], steps[-1])
         return torch.stack(losses).to(self.workers.dtype) if losses else self.workers.parameters.new_empty(0)
 
     def _gradient(self, i: int, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
@@ -50,6 +58,7 @@ class Loop:
         with workers.arithmetic.forward():
             scores = self.forward(workers.modules[i], inputs.to(memory_format=workers.layout))
         loss = workers.losses(i, scores.to(workers.dtype), targets)
+        self.end_turn()
         loss.backward()
         workers.reclaim(i)
         workers.unused[i] = [p for p, version in zip(own, before, strict=True) if p.grad._version == version]
@@ -61,11 +70,16 @@ class Loop:
 
     def run_all(self, tasks: Sequence[Callable[[], Tensor]]) -> list[Tensor]:
         """Return the results of the passes of several workers."""
-        return [task() for task in tasks]
+        return self.team.run_all(tasks) if self.team and self.is_ready_for_threads() else [task() for task in tasks]
 
-    def threads(self) -> AbstractContextManager:
-        """Return the context of an epoch or an evaluation, within which an engine may have threads of its own."""
-        return nullcontext()
+    def is_ready_for_threads(self) -> bool:
+        """Prepare what the threads share, and tell whether they may run the next passes."""
+        return True
+
+    def end_turn(self) -> None:
+        """Let another thread begin its worker's forward pass."""
+        if self.team:
+            self.team.end_turn()
 
     def release_memory(self) -> None:
         """Free what the engine keeps between passes, since a finished run may live on in its result."""
@@ -86,7 +100,11 @@ class Loop:
 
     def averaged_output(self, inputs: Tensor) -> Tensor:
         """Return the outputs of the first module, while it holds the averaged model or a centre."""
-        return self.workers.output(partial(self.forward, self.workers.modules[0]), inputs)
+        output = partial(self.workers.output, partial(self.forward, self.workers.modules[0]))
+        if not self.team:
+            return output(inputs)
+        parts = inputs.tensor_split(min(self.team.size, len(inputs)))
+        return torch.cat(self.run_all([partial(output, part) for part in parts]))
 
     def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
         """Set the running statistics of ``layers``, which are in training mode, to their mean over the batches."""
@@ -118,6 +136,8 @@ class Layered(OneDNN):
     Attributes:
         networks: The workers' models, or for a custom class, the ``Sequential`` that its forward method amounts to.
     """
+
+    is_batched = True
 
     def __init__(self, workers, name: str) -> None:
         super().__init__(workers)

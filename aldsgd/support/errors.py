@@ -9,8 +9,6 @@ from importlib import import_module
 from types import ModuleType
 from typing import SupportsIndex
 
-from aldsgd.support.as_python import scalar
-
 #: A shortened hash, as ``repr`` shows it.
 HASH = re.compile("'[0-9a-f]{16}'")
 
@@ -69,6 +67,8 @@ def checked_format(path, found, known: int) -> None:
 
 def checked_numbers(numbers: dict[str, float], most: float = math.inf) -> None:
     """Raise ConfigError for a named number that is not finite, below zero, or above ``most``."""
+    from aldsgd.support.as_python import scalar
+
     for name, value in numbers.items():
         value = scalar(value)
         if not (isinstance(value, int | float) and math.isfinite(value) and 0 <= value <= most):
@@ -78,6 +78,8 @@ def checked_numbers(numbers: dict[str, float], most: float = math.inf) -> None:
 
 def checked_switches(switches: dict[str, object]) -> None:
     """Raise ConfigError for a named switch that is neither on nor off. A function or a word would count as on."""
+    from aldsgd.support.as_python import scalar
+
     for name, value in switches.items():
         if not (value is None or isinstance(scalar(value), int) and value in (0, 1)):
             raise ConfigError(f"{name} = {brief(value)} must be True or False")
@@ -85,6 +87,8 @@ def checked_switches(switches: dict[str, object]) -> None:
 
 def checked_counts(counts: dict[str, int]) -> None:
     """Raise ConfigError for a named count that is not a whole number, 1 or more."""
+    from aldsgd.support.as_python import scalar
+
     for name, value in counts.items():
         value = scalar(value)
         if isinstance(value, bool) or not isinstance(value, int) or value < 1:

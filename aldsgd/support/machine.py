@@ -29,6 +29,11 @@ def available_cores() -> int:
     return max(1, min(limits))
 
 
+def has_given_threads() -> bool:
+    """Return whether the environment gives the number of threads."""
+    return any(map(os.environ.get, ("OMP_NUM_THREADS", "MKL_NUM_THREADS")))
+
+
 def available_memory() -> int:
     """Return the bytes that further processes may use."""
     limits = [1024 * _entry(PROC / "meminfo", "MemAvailable:") or _half_of_physical_memory()]

@@ -12,7 +12,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 
 from aldsgd.engines import ENGINE_CHOICES, choice
 from aldsgd.engines.choice import Choice, Situation, choose
-from aldsgd.engines.loop import most_threads
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.workers.engines import find_refusal, situation_of
@@ -98,6 +98,8 @@ class _OperationCounter(TorchDispatchMode):
         output = func(*args, **(kwargs or {}))
         if formula := flop_registry.get(func.overloadpacket):
             self.total += formula(*args, **(kwargs or {}), out_val=output)
+        elif func is torch.ops.aten.mkldnn_rnn_layer.default:  # an LSTM, which torch's table lacks
+            self.total += 2 * args[0].shape[:-1].numel() * (args[1].numel() + args[2].numel())
         return output
 
 
@@ -106,6 +108,13 @@ def count_operations(model: nn.Module, inputs: Tensor) -> float:
     with _OperationCounter() as counter:
         model(inputs)
     return 3 * counter.total / len(inputs)
+
+
+def count_pass(workers: Workers, inputs: Tensor) -> float:
+    """Return the operations of one worker's pass over a batch, or 0 if they cannot be counted."""
+    with suppress(Exception), torch_threads(1), forked(), lent(workers.modules[0]) as model:
+        return len(inputs) * count_operations(model, inputs[:2].clone(memory_format=workers.layout))
+    return 0.0
 
 
 def estimate_seconds(workers: Workers, inputs: Tensor, passes: int) -> float:
@@ -117,17 +126,12 @@ def estimate_seconds(workers: Workers, inputs: Tensor, passes: int) -> float:
         return passes * (choice.PASS_SECONDS + operations / choice.OPERATIONS_PER_SECOND)
 
     if seconds() > choice.SHORT_SECONDS:
-        operations = 0.0
-        with suppress(Exception), forked(), lent(workers.modules[0]) as model:  # not every operation can be counted
-            operations = len(inputs) * count_operations(model, inputs[:2].clone(memory_format=workers.layout))
+        operations = count_pass(workers, inputs)
     return seconds()
 
 
-def describe_engine(workers: Workers, network: LocalNetwork) -> str:
+def describe_engine(workers: Workers, network: LocalNetwork, threads: int) -> str:
     """Return the line that says with which engine and where a run trains."""
-    place = str(workers.device)
-    if workers.device.type == "cpu":
-        threads = torch.get_num_threads()
-        place = amount(min(threads, most_threads(workers)) if workers.engine == "fused" else threads, "thread")
+    place = amount(threads, "thread") if workers.device.type == "cpu" else str(workers.device)
     processes = f" in each of {network.size} processes" if network.size > 1 else ""
     return f"engine: {workers.engine} on {place}{processes} ({workers.engine_reason})"

@@ -33,11 +33,10 @@ def evaluate(
     stats = [] if workers.active_engine.stateless else mean_statistics(workers.modules, network)
     mean, distance = network.mean_and_distance(workers.parameters)
     rows: list[dict] = [{} for _ in range(workers.n + len(centres) + 1)]
-    with workers.active_engine.threads():
-        for prefix, evaluator in evaluators.items():
-            metrics = _measure(workers, network, evaluator, stats, mean, centres, checkpointer)
-            for row, own in zip(rows, metrics, strict=False):
-                row |= {prefix + name: value for name, value in own.items()}
+    for prefix, evaluator in evaluators.items():
+        metrics = _measure(workers, network, evaluator, stats, mean, centres, checkpointer)
+        for row, own in zip(rows, metrics, strict=False):
+            row |= {prefix + name: value for name, value in own.items()}
     rows[-1]["consensus_distance"] = distance
     return rows
 

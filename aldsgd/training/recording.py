@@ -84,12 +84,14 @@ def as_run(
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
 
-def store_run(run: Run, rows: list[dict], folder: str | Path, method: Algorithm, device: torch.device) -> Path:
+def store_run(
+    run: Run, rows: list[dict], folder: str | Path, method: Algorithm, device: torch.device, threads: int
+) -> Path:
     """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
     store = RunStore(folder)
     run = _with_earlier_key(_without_new_options(run, store, method), store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
-    made_with = environment(gpu, torch.get_num_threads())
+    made_with = environment(gpu, threads)
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final, method_columns(rows[0])
     try:
         with store.writer(run.config, made_with, *layout) as writer:

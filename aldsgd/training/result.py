@@ -140,7 +140,7 @@ class Result:
         assert trainer is not None and trainer.history is not None
         if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
             return RunStore(folder).folder / run.file
-        return store_run(run, self.rows, folder, trainer.history.first, self.workers.device)
+        return store_run(run, self.rows, folder, trainer.history.first, self.workers.device, trainer.threads.count)
 
     def as_run(self, name: str | None = None) -> "Run":
         """Return the record that ``save_run`` stores, without writing it."""

@@ -95,7 +95,7 @@ def _run_and_warn(trainer: Trainer, on_record: Watcher | None, progress: bool) -
         warnings.warn(message, stacklevel=3)
     trainer.choose_engine()
     if is_first and (progress or trainer.workers.engine != default):
-        print(describe_engine(trainer.workers, trainer.network), file=sys.stderr)
+        print(describe_engine(trainer.workers, trainer.network, trainer.threads.count), file=sys.stderr)
     result = trainer.run(everyone(on_record), progress and is_first)
     for message in trainer.describe_unapplied(result) if is_first else ():
         warnings.warn(message, stacklevel=3)

@@ -18,6 +18,7 @@ from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
 from aldsgd.engines import ENGINES
 from aldsgd.engines.choice import SHORT_SECONDS, Choice, choose
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.cautions import warn_of_two_momenta
 from aldsgd.method.changes import MethodHistory
@@ -26,6 +27,7 @@ from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
+from aldsgd.support.machine import has_given_threads
 from aldsgd.tracking.source_digests import project_digest
 from aldsgd.training.engine_choice import situation_of_run
 from aldsgd.training.evaluating import averaged_state, evaluate, loss_rows
@@ -37,6 +39,7 @@ from aldsgd.training.resuming.mid_epoch import Abandoned, MidEpoch, describe_pos
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import OnStep, Stepper, Steps
+from aldsgd.training.threads import Threads
 from aldsgd.training.unused_settings import check_new_run, describe_unapplied
 from aldsgd.training.users_code import CodeWatch, RunConstants
 from aldsgd.training.watching import bar, metric_of, summary
@@ -95,25 +98,29 @@ class Trainer:
         self.has_unsaved_state = False
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
         self._loss, self._stepper_class = loss, stepper
-        self._load_samples(data)
-        self.network = network or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
-        self.workers = Workers(
-            build,
-            self.network.workers,
-            algorithm.n,
-            settings.seed,
-            settings.start,
-            self.task.loss,
-            settings.device,
-            None if settings.precision == "float32" and "precision" not in settings.given else settings.precision,
-            settings.engine,
-            centres=len(self.network.hosted) - len(self.network.workers),
-        )
-        if self.workers.arithmetic.precision != settings.precision:
-            self.settings = replace(settings, precision=self.workers.arithmetic.precision)
-        for name, values in (("input", data.train_inputs), ("target", data.train_targets)):
-            check_rounding(name, values, self.workers.dtype)
-        self._prepare_steps()
+        has_fixed_threads = has_given_threads() or str(settings.device) != "cpu"
+        with torch_threads(torch.get_num_threads() if has_fixed_threads else 1):
+            self._load_samples(data)
+            self.network = network or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
+            self.workers = Workers(
+                build,
+                self.network.workers,
+                algorithm.n,
+                settings.seed,
+                settings.start,
+                self.task.loss,
+                settings.device,
+                None if settings.precision == "float32" and "precision" not in settings.given else settings.precision,
+                settings.engine,
+                centres=len(self.network.hosted) - len(self.network.workers),
+            )
+            if self.workers.arithmetic.precision != settings.precision:
+                self.settings = replace(settings, precision=self.workers.arithmetic.precision)
+            for name, values in (("input", data.train_inputs), ("target", data.train_targets)):
+                check_rounding(name, values, self.workers.dtype)
+            self._prepare_steps()
+        together = 1 if getattr(algorithm, "asynchronous", False) else len(self.workers.hosted)
+        self.threads = Threads(self.workers, self.first_inputs, together, is_fixed=has_fixed_threads)
         self.seconds_compute = self.seconds_evaluation = 0.0
         self.unsound: dict[int, int] = {}
         self.begun, self.spent = 0, 0.0
@@ -123,8 +130,6 @@ class Trainer:
         self.begun_steps, self.resumed = 0, ""
         #: A lower bound on how long the plain loop needs for this run on one core, from timings of a built-in model.
         self.least_seconds = 0.0
-        #: The number of threads that torch has; an engine may divide them among the workers during an epoch.
-        self.threads = torch.get_num_threads()
         #: The engine that "auto" tries first, to keep the rounding of a checkpoint or of another run.
         self.preferred_engine: Choice | None = None
         #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
@@ -175,16 +180,17 @@ class Trainer:
         if stepper.has_checked_engine:
             return
         # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
-        steps, threads = self.settings.epochs * self.steps, self.threads if self.network.size == 1 else 1
+        steps, threads = self.settings.epochs * self.steps, self.threads.limit if self.network.size == 1 else 1
         situation = situation_of_run(
             workers, self.first_inputs, steps, threads, self.least_seconds, is_captured=stepper.captured
         )
         if situation.seconds > SHORT_SECONDS:
             keep_freed_memory()
-        if self.settings.engine == "auto":
-            stepper.check_engine(situation, self.preferred_engine or choose(situation))
-        else:
-            stepper.check_engine()
+        with self.threads.applied(with_team=False):
+            if self.settings.engine == "auto":
+                stepper.check_engine(situation, self.preferred_engine or choose(situation))
+            else:
+                stepper.check_engine()
 
     def train_epoch(self, epoch: int, on_step: OnStep = lambda step, losses: None) -> Tensor:
         """Train one epoch (counted from 0) and return the mean training loss of each hosted worker, in float64."""
@@ -199,7 +205,7 @@ class Trainer:
             unfinished.restore(self.passes, self.network)
         position = 0 if unfinished is None else unfinished.position
         self._timed_since = time.perf_counter(), self.network.seconds
-        with self.workers.active_engine.threads():
+        with self.threads.applied():
             losses = self.stepper.train(epoch, position, on_step, partial(self._between_steps, epoch))
         if epoch + 1 == self.settings.epochs:
             self.stepper.contact.examine(self.algorithm)
@@ -229,7 +235,8 @@ class Trainer:
             evaluators = {"": self.evaluator} | {f"{name}_": replace(self.evaluator, policy=name) for name in self.also}
         centres = [network.bring(i, [self.stepper.tensors(i)["x"]])[0] for i in range(n, n + self.algorithm.centres)]
         losses = loss_rows(network.gather(train_loss), len(centres), has_diverged=self.diverged is not None)
-        metrics = evaluate(self.workers, network, evaluators, centres, self.checkpointer)
+        with self.threads.applied(evaluating=True):
+            metrics = evaluate(self.workers, network, evaluators, centres, self.checkpointer)
         of_workers = self.stepper.worker_log.values(self.state)
         if network.rank > 0:
             return []
@@ -368,8 +375,9 @@ class Trainer:
     def _finish(self, rows: list[dict]) -> Result:
         """Turn the workers into independent models that predict in the units of the data."""
         self._warn_of_unsaved_state()  # the final state is a checkpoint too
-        average, about = averaged_state(self.workers, self.network, self.evaluator), describe(self.data, None)
-        self.workers.part()
+        with self.threads.applied(evaluating=True):
+            average, about = averaged_state(self.workers, self.network, self.evaluator), describe(self.data, None)
+            self.workers.part()
         self.workers.active_engine.release_memory()
         for module in self.workers.modules:
             in_units(module, about)
@@ -429,7 +437,8 @@ class Trainer:
             "unsound": self.unsound,
             "leaders": self.stepper.worker_log.saved(),
             "cpu_engine": self.workers.engine if on_cpu else None,
-            "cpu_layout": [self.network.size, self.threads] if on_cpu else None,
+            "cpu_layout": [self.network.size, self.threads.count] if on_cpu else None,
+            **self.threads.note(),
             "sources": sorted({*self.earlier_sources, project_digest()}),
             **self.stepper.progress(),
             **({"method_changes": self.history.changes} if self.history and self.history.changes else {}),
@@ -451,6 +460,11 @@ class Trainer:
         engine = str(progress.get("cpu_engine", self.workers.engine))
         if engine in ENGINES and self.workers.device.type == "cpu":
             self.preferred_engine = Choice(engine, "the engine of its checkpoint")
+        match progress.get("cpu_layout"):
+            case [1, int(count)] if (
+                self.network.size == 1 and not self.threads.is_fixed and 0 < count <= self.threads.limit
+            ):
+                self.threads.limit, self.threads.is_fixed = count, "divides_threads" not in progress
 
     def _files(self) -> Iterator[dict[str, Tensor]]:
         return map(self.stepper.tensors, range(self.stepper.files))

@@ -6,6 +6,7 @@ initial model and random stream depend on its number and the seed alone, never o
 """
 
 import random
+import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -72,6 +73,8 @@ class Workers:
 
     #: Whether ``probe`` has shown that the model draws no random numbers.
     deterministic = False
+    #: Whether ``probe`` has seen Python code run in the backward pass, as hooks and activation checkpoints make it.
+    has_python_backward = False
 
     def __init__(
         self,
@@ -286,7 +289,8 @@ class Workers:
                 loss = self.loss(outputs.to(self.dtype), targets)
                 if not (isinstance(loss, Tensor) and loss.ndim == 0 and loss.is_floating_point()):
                     raise ConfigError("the loss is not a scalar tensor of real numbers; return the mean over the batch")
-                moved = torch.autograd.grad(loss, own, allow_unused=True) if loss.requires_grad else (None,)
+                with self._watching_backward():
+                    moved = torch.autograd.grad(loss, own, allow_unused=True) if loss.requires_grad else (None,)
             except ConfigError:
                 raise
             except Exception as error:
@@ -327,6 +331,18 @@ class Workers:
                 "the workers' models differ by more than parameters and buffers, so they cannot be averaged: store "
                 "random values from build with register_buffer, and layers in nn.ModuleList"
             )
+
+    @contextmanager
+    def _watching_backward(self) -> Iterator[None]:
+        def note(*_: object) -> None:
+            self.has_python_backward |= torch._C._current_graph_task_id() >= 0
+
+        before = sys.getprofile()
+        sys.setprofile(note)
+        try:
+            yield
+        finally:
+            sys.setprofile(before)
 
     def _alike(self, inputs: Tensor) -> bool:
         """Whether the first two models are the same function of what they train and keep."""

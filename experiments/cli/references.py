@@ -64,12 +64,10 @@ def _train(entries: list[Planned], arithmetic: Arithmetic, execution: Execution)
         return False
     message = f"Retraining {amount(len(entries), 'recorded run')} of the project here, so that paired runs round alike."
     print(wrapped(message), flush=True)
-    processes, threads = arithmetic.layout
     as_changed_run: dict[str, Any] = {
         "engine": arithmetic.engine or "auto",
         "engine_reason": "the engine of the changed run",
-        "processes": processes,
-        "threads": threads,
+        **arithmetic.layout._asdict(),
         "all_cores": False,
         "device": "cpu",
         "may_choose_gpu": False,

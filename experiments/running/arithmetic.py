@@ -24,7 +24,8 @@ class Arithmetic(NamedTuple):
         extra, environment = run.meta.get("extra", {}), run.meta.get("environment", {})
         hardware = environment.get("hardware", {})
         counts = extra.get("processes", 1), hardware.get("threads")
-        layout = Layout(*counts) if all(isinstance(count, int) and count > 0 for count in counts) else None
+        is_known = all(isinstance(count, int) and count > 0 for count in counts)
+        layout = Layout(*counts, "divides_threads" in extra) if is_known else None
         torch, release = map(environment.get("versions", {}).get, ("torch", "aldsgd"))
         return cls(extra.get("engine"), layout, torch, release, hardware.get("cpu"), hardware.get("device"))
 

@@ -52,15 +52,13 @@ def train_as_placed(
 
     ``give_up`` is passed to ``local_world``, and ``display`` to ``train_run`` in this process.
     """
-    import torch
-
+    from aldsgd.engines.threaded import torch_threads
     from experiments.running.local_ranks import local_world
     from experiments.running.one_run import train_run
 
     with ExitStack() as stack:
-        if execution.threads and execution.threads != torch.get_num_threads():
-            stack.callback(torch.set_num_threads, torch.get_num_threads())
-            torch.set_num_threads(execution.threads)
+        if execution.threads:
+            stack.enter_context(torch_threads(execution.threads))
         if execution.processes > 1 and store.load(config.record()) is None:
             request = stack.enter_context(stop_requests(execution))
             elsewhere = partial(train_run, RunStore(store.root), config, execution, started=started)

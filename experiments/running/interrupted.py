@@ -17,10 +17,12 @@ class Layout(NamedTuple):
 
     processes: int
     threads: int
+    #: Whether the run divided several threads by the size of its model, and did not take them as given.
+    divides_threads: bool = False
 
     def __str__(self) -> str:
         processes = "1 process" if self.processes == 1 else f"{self.processes} processes"
-        return f"{processes} with {amount(self.threads, 'thread')}"
+        return f"{processes} with {amount(self.threads, 'thread')}{' at most' * self.divides_threads}"
 
 
 def checkpointed_epochs(store: RunStore, config: RunConfig) -> int | None:
@@ -46,6 +48,6 @@ def checkpointed_setup(store: RunStore, config: RunConfig) -> tuple[str | None, 
                 engine, layout = state.get("cpu_engine", "auto"), None
                 match state.get("cpu_layout"):
                     case [int(processes), int(threads)] if processes > 0 and threads > 0:
-                        layout = Layout(processes, threads)
+                        layout = Layout(processes, threads, "divides_threads" in state)
                 return engine if engine in ENGINE_CHOICES else None, layout
     return None, None

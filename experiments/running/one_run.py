@@ -107,6 +107,8 @@ def prepare(config: RunConfig, execution: Execution, world: World | None = None)
     device = execution.device if network is None else network.world.device
     settings = config.settings(device, "auto" if execution.engine_reason else execution.engine)
     trainer = trainer_for(algorithm, build, data, settings, network=network)
+    if execution.threads:
+        trainer.threads.is_fixed = not execution.divides_threads
     if execution.engine_reason and execution.engine != "auto":
         trainer.preferred_engine = Choice(execution.engine, execution.engine_reason)
     if is_predictable(config) and (timed := tabulated_workload(config)).fusable:
@@ -138,7 +140,7 @@ def train_run(
     if world.size == 1 and (complete := store.load(record)):
         return complete
     device = torch.cuda.get_device_name(world.device) if world.device.startswith("cuda") else None
-    provenance = environment(device, torch.get_num_threads())
+    provenance = environment(device)
     deadline = None if execution.time_limit is None or started is None else started + execution.time_limit
     checkpoints = checkpoints_of(store, config)
     with contextlib.ExitStack() as stack:
@@ -182,8 +184,10 @@ def train_run(
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
         extra |= describe_custom_files(config, inputs_of(config, execution, checkpoints.folder))
-        if writer is not None and provenance["clean"] and set(trainer.earlier_sources) - {project_digest()}:
-            writer.environment["clean"] = False  # other code has trained a part of this run
+        if writer is not None:
+            writer.environment["hardware"]["threads"] = trainer.threads.count
+            if provenance["clean"] and set(trainer.earlier_sources) - {project_digest()}:
+                writer.environment["clean"] = False  # other code has trained a part of this run
         keeps_state = seconds > KEEP_AFTER_SECONDS if execution.keep_state is None else execution.keep_state
         if world.first(lambda: "keep" if keeps_state else ""):  # the clock of rank 0 decides
             world.together(lambda: keep_state(store, config, result))
@@ -224,6 +228,7 @@ def describe_training(trainer: Trainer, execution: Execution, faults: dict | Non
         **({"whole_data": trainer.data.origin.fingerprint} if trainer.data.origin else {}),
         "diverged": trainer.diverged,
         **describe_graph(trainer.algorithm),
+        **trainer.threads.note(),
         **trainer.stepper.account(),
         **({"unsound": trainer.unsound} if trainer.unsound else {}),
         **({"faults": faults} if faults else {}),

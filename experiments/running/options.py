@@ -20,6 +20,7 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.graph_limits import is_number
+from aldsgd.support.machine import has_given_threads
 from aldsgd.support.paths import expand_arguments, expand_value
 from experiments.running.short_help import USAGE, Help
 
@@ -112,6 +113,8 @@ class Execution:
     may_choose_gpu: bool = False
     #: The number of local processes over which the workers of a run are spread.
     processes: int = 1
+    #: Whether ``threads`` is only a limit, within which ``aldsgd.training.threads`` chooses.
+    divides_threads: bool = False
     #: Why the command chose the engine; empty if the user did.
     engine_reason: str = ""
     gpus: int | str | None = option(
@@ -284,7 +287,7 @@ def may_start_processes() -> bool:
 
 def may_use_all_cores(given: Collection[str]) -> bool:
     """Return whether neither the ``given`` options nor the environment say how many cores to use."""
-    in_environment = any(map(os.environ.get, ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "WORLD_SIZE")))
+    in_environment = has_given_threads() or os.environ.get("WORLD_SIZE")
     return may_start_processes() and not ("jobs" in given or "threads" in given or in_environment)
 
 

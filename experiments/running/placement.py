@@ -91,7 +91,7 @@ class Job:
             return None
         if self.layout.processes > 1 and not self.allows_processes:
             return None
-        return with_engine(self, replace(execution, processes=self.layout.processes, threads=self.layout.threads))
+        return with_engine(self, replace(execution, **self.layout._asdict()))
 
     def seconds(self, execution: Execution) -> float:
         training = self.left * estimate.run_seconds(self.config, execution, self.workload)
@@ -148,7 +148,8 @@ def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> 
 
     def with_threads(processes: int) -> Execution:
         usable = fused_threads(replace(execution, processes=processes, threads=1), job.workload)
-        return replace(execution, processes=processes, threads=min(cores // processes, max(usable, TORCH_THREADS)))
+        threads = min(cores // processes, max(usable, TORCH_THREADS))
+        return replace(execution, processes=processes, threads=threads, divides_threads=True)
 
     best = with_threads(1)
     if execution.jobs == 1 and not fused_threads(best, job.workload):  # torch's own operations may have all cores

@@ -4,8 +4,6 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
-import torch
-
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.training.engine_choice import describe_engine
@@ -38,7 +36,6 @@ class Progress:
         self.stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
         self.planned_engine = trainer.workers.engine
         _, self.earlier_layout = checkpointed_setup(store, config)
-        self.layout = Layout(world.size, torch.get_num_threads())
         self.has_begun = False
 
     def after_step(self, step: int, _losses: object) -> None:
@@ -68,11 +65,11 @@ class Progress:
         """Report a changed engine and a resumed checkpoint, once. The trainer knows them only after it has begun."""
         if self.has_begun or self.say is None:
             return
-        self.has_begun = True
+        self.has_begun, threads = True, self.trainer.threads
         if self.trainer.workers.engine != self.planned_engine:
-            self.say(describe_engine(self.trainer.workers, self.trainer.network))
+            self.say(describe_engine(self.trainer.workers, self.trainer.network, threads.count))
         if self.trainer.resumed:
             self.say(f"resuming from the checkpoint {self.trainer.resumed}")
-            earlier = self.earlier_layout
-            if earlier not in (None, self.layout) and self.world.device == "cpu":
-                self.say(f"the rounding will differ: this run began in {earlier}, and resumes in {self.layout}")
+            earlier, layout = self.earlier_layout, Layout(self.world.size, threads.count, **threads.note())
+            if earlier not in (None, layout) and self.world.device == "cpu":
+                self.say(f"the rounding will differ: this run began in {earlier}, and resumes in {layout}")

@@ -2,8 +2,7 @@
 
 from dataclasses import replace
 
-import torch
-
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.running.arithmetic import Arithmetic
@@ -21,22 +20,16 @@ def repair_state(store: RunStore, config: RunConfig, execution: Execution) -> No
     """
     run, folder = store.load(config.record()), state_folder(store, config)
     assert run is not None
-    recorded, threads = Arithmetic.of(run), torch.get_num_threads()
+    recorded = Arithmetic.of(run)
     advice = f"{'remove that folder' if folder.exists() else 'leave out --keep-state'}, or retrain with --results DIR"
     failure = ConfigError(f"{folder} cannot be made again, since {run.stem} does not repeat exactly here; {advice}")
     if recorded.layout is None or recorded.layout.processes > 1 or bool(recorded.gpu) != (execution.device != "cpu"):
         raise failure
     print(f"{run.stem} has no whole final state, so it is trained again to make one", flush=True)
-    torch.set_num_threads(recorded.layout.threads)
-    try:
-        with without_trace(config, execution):
-            trainer = prepare(config, replace(execution, engine=recorded.engine or "auto"))
-            checkpoints = checkpoints_of(store, config).folder
-            result = trainer.run(checkpoints=checkpoints, checkpoint_every=execution.checkpoint_every)
-            if any(
-                repr(result.final.get(name)) != repr(run.final.get(name)) for name in ("train_loss", "averaged_loss")
-            ):
-                raise failure
-            keep_state(store, config, result)
-    finally:
-        torch.set_num_threads(threads)
+    with torch_threads(recorded.layout.threads), without_trace(config, execution):
+        trainer = prepare(config, replace(execution, engine=recorded.engine or "auto", **recorded.layout._asdict()))
+        checkpoints = checkpoints_of(store, config).folder
+        result = trainer.run(checkpoints=checkpoints, checkpoint_every=execution.checkpoint_every)
+        if any(repr(result.final.get(name)) != repr(run.final.get(name)) for name in ("train_loss", "averaged_loss")):
+            raise failure
+        keep_state(store, config, result)

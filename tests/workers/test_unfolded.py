@@ -8,6 +8,7 @@ import torch.nn.functional as F
 from torch import nn
 
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.threads import Threads
 from aldsgd.workers.virtual_workers import Workers
 
 
@@ -54,7 +55,7 @@ def compare_with_loop(build, images, loss=F.cross_entropy):
     found = []
     for engine in ("unfolded", "loop"):
         workers = Workers(build, range(len(images)), len(images), loss=loss, precision="float64", engine=engine)
-        with workers.active_engine.threads():
+        with Threads(workers, images[0], len(images), is_fixed=True).applied():
             losses = [workers.compute_gradients(images.clone(), labels, step) for step in range(2)]
             workers.train(False)
             outputs = workers.outputs(torch.cat([*images] * 5))

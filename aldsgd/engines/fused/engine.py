@@ -7,11 +7,13 @@ from torch import Tensor, nn
 
 from aldsgd.engines.fused.runner import FusedModel, FusedRunner
 from aldsgd.engines.fused.trunk import CACHED_WEIGHTS, LARGE_CHUNK
-from aldsgd.engines.threaded import Threaded
+from aldsgd.engines.loop import Loop
 
 
-class Fused(Threaded):
+class Fused(Loop):
     """Runs the convolutions of each worker in C++. The kernels release the GIL, so threads can share the workers."""
+
+    is_thread_safe = True
 
     def __init__(self, workers: Any):
         super().__init__(workers)

@@ -11,7 +11,6 @@ from torch import Tensor, nn
 
 from aldsgd.engines.loop import Layered, Loop
 from aldsgd.engines.products import cross_entropy_with_gradient
-from aldsgd.engines.threaded import Threaded
 from aldsgd.engines.unfolded.products import NARROW
 from aldsgd.engines.unfolded.program import Chain, Program
 
@@ -19,10 +18,11 @@ from aldsgd.engines.unfolded.program import Chain, Program
 CHUNK = 32
 
 
-class Unfolded(Threaded, Layered):
+class Unfolded(Layered):
     """Runs each worker's model through a ``Program``, or in torch while its layers are in different modes."""
 
     test_batch = 8 * CHUNK
+    is_batched, is_thread_safe = False, True
 
     def __init__(self, workers: Any):
         super().__init__(workers, "unfolded")
@@ -54,6 +54,7 @@ class Unfolded(Threaded, Layered):
         inputs = inputs.to(memory_format=workers.layout)
         with torch.no_grad(), self._program(chain, inputs, training=True) as program:
             loss, d_scores = self._loss_and_gradient(i, program.forward(inputs), targets)
+            self.end_turn()
             workers.gradients[i] = program.backward(d_scores)
             program.track_statistics(chain)
         return loss

@@ -8,8 +8,8 @@ worker, step): they have no state to keep.
 
 A checkpoint from within epoch 11 is called ``epoch-000010-step-000117``, or ``epoch-000010-trained`` if only the
 evaluation is missing, so that the names sort by progress. Its state also has the entry ``mid_epoch``, which is
-all that format 5 adds to format 4. The optional entries ``cpu_engine`` and ``cpu_layout`` let the commands resume with
-the same engine, processes and threads, and ``sources`` shows whether the code has changed during the run.
+all that format 5 adds to format 4. The optional entries ``cpu_engine``, ``cpu_layout`` and ``divides_threads`` let a
+run resume with the same engine, processes and threads, and ``sources`` shows whether the code has changed meanwhile.
 
 Runs resume from the earlier formats as well. Formats 2 and 3 described runs in other words
 (``migrations.py``); format 1 kept neither identity nor names: the files hold a list of parameters and
