@@ -7,8 +7,8 @@ follow. docs/theory_checks.md explains both.
 The exit code is 1 if your method or schedule is not shown to connect the workers and to bring them to consensus.
 
 Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
-coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD, and
-an option of the leaders puts AL-DSGD on top.
+coefficients from the authors' README. With --graph, the default is D-PSGD on one graph, and --method aldsgd checks
+AL-DSGD there. An option of the leaders puts AL-DSGD on a graph or on --matrix.
 
 Examples:
     python -m experiments.check_assumptions

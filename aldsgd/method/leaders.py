@@ -95,7 +95,10 @@ class OwnLeaders(Leaders):
         if not is_repeated:
             selections = [self._selection(index, hood, losses, W, candidates) for index in range(len(CHOICES))]
             self.last[:] = hood, hood.step, losses.clone(), selections
-        return tuple(self.last[3])
+        return tuple(
+            hood.overrule(hood, index, selection) if hood.overrule and self.is_own[index] else selection
+            for index, selection in enumerate(self.last[3])
+        )
 
     def _selection(self, index: int, hood: "Neighbourhood", losses: "Tensor", W: "Tensor", candidates: str) -> "Tensor":
         choice = (self.by_loss, self.by_degree)[index]

@@ -65,6 +65,8 @@ class Neighbourhood:
     numbers: Mapping[str, Tensor] = {}
     #: S_N and S_tau (E,), from when a rule has chosen leaders until ``carry_out`` takes them.
     selections: tuple[Tensor, ...] | None = None
+    #: Set by the checker, to put other leaders in place of a user's: (neighbourhood, 0 or 1, S_N or S_tau) -> another.
+    overrule: Callable[["Neighbourhood", int, Tensor], Tensor] | None = None
 
     def __init__(self, n: int, links: Links, workers: Sequence[int], device="cpu"):
         links.check(n)

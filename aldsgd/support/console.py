@@ -39,7 +39,8 @@ def run_command() -> None:
     elif name in ("--help", "-h"):
         print(listed())
     elif (script := find(name)) is None:
-        print(f"error: there is no command {name!r}; aldsgd --help lists them", file=sys.stderr)
+        advice = "aldsgd --help lists them, and docs/upgrading.md has the replacements of former ones"
+        print(f"error: there is no command {name!r}; {advice}", file=sys.stderr)
         sys.exit(2)
     else:
         sys.argv, module = [f"aldsgd {name}", *sys.argv[2:]], script.module

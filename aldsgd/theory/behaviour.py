@@ -9,11 +9,14 @@ import torch
 from scipy.sparse.csgraph import breadth_first_order
 
 from aldsgd.method.algorithm import Algorithm, nested
+from aldsgd.method.leader_variants import Variants
+from aldsgd.method.leaders import OwnLeaders
 from aldsgd.method.step import Step
 from aldsgd.theory.running_step import Draw, RunningStep, are_equal
 
 #: Steps that take random numbers are repeated so many times in all, to find a rare effect of them.
 _RANDOM_TRIALS = 1024
+_COUNTER = "it keeps a counter in its state"
 
 
 class Behaviour(NamedTuple):
@@ -23,7 +26,8 @@ class Behaviour(NamedTuple):
         obstacle: Why Z <- M Z - eta N G does not describe them. If it is not empty, the other attributes mean nothing.
         copies: The tensors of its state that hold averages of earlier models, and act on later ones.
         weight: The name of its push-sum weights, if it has any.
-        remembers_scores: Whether the scores that choose its leaders depend on earlier steps.
+        remembers_scores: Whether its leaders depend on more than the present losses, such as on earlier steps.
+        has_any_leaders: Whether a user's function chooses them in such a way, so that any neighbour may lead.
         is_random: Whether the matrix of a step depends on random numbers, or on the gradients.
         reacts_to_losses: Whether it depends on the losses.
         reads_time: Whether its update looks at the number of the step, so that equal steps may differ.
@@ -35,6 +39,7 @@ class Behaviour(NamedTuple):
     copies: tuple[str, ...] = ()
     weight: str = ""
     remembers_scores: bool = False
+    has_any_leaders: bool = False
     is_random: bool = False
     reacts_to_losses: bool = False
     reads_time: bool = False
@@ -54,9 +59,17 @@ def observe(method: Algorithm, lr: float, steps: dict[int, Step], length: int) -
         if name := _counting_attribute(first, times):
             return Behaviour(f"it changes its attribute {name} as it runs, so a step cannot be read by itself")
         reads_time = first.state.reads_time or _attributes(method) != attributes
-        copies = _acting_copies(method, lr, filled, times)
-        found = _compare_runs(method, lr, Behaviour(copies=copies, weight=weight), times, length)
+        known = Behaviour(copies=_acting_copies(method, lr, filled, times), weight=weight)
+        found = _compare_runs(method, lr, known, times, length)
+        # If the runs agree once they have the same leaders, only the choice of leaders made them differ.
+        if found.obstacle and not found.obstacle.startswith(_COUNTER) and _has_own_leaders(method):
+            known = known._replace(remembers_scores=True, has_any_leaders=True)
+            found = _compare_runs(method, lr, known, times, length)
     return found._replace(reads_time=reads_time or found.reads_time, moves_mean=moves_mean)
+
+
+def _has_own_leaders(method: Algorithm) -> bool:
+    return any(isinstance(each, Variants) and isinstance(each.leaders_at(0), OwnLeaders) for each in nested(method))
 
 
 def _push_sum_weight(method: Algorithm, steps: dict[int, Step]) -> str:
@@ -114,7 +127,9 @@ def _acting_copies(method: Algorithm, lr: float, filled: tuple[str, ...], times:
 
 def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[int], length: int) -> Behaviour:
     """Compare each step of a run that keeps its state and has random models with the same step from the identity."""
-    fresh, resumed = (RunningStep(method, lr, found.copies, found.weight, replaces_scores=True) for _ in range(2))
+    fresh, resumed = (
+        RunningStep(method, lr, found.copies, found.weight, True, found.has_any_leaders) for _ in range(2)
+    )
     rng, size = np.random.default_rng(0), fresh.size
     first_of_kind: dict[Step, tuple[Draw, np.ndarray]] = {}
     found, counter = found._replace(steps_then_mixes=size == method.n), ""
@@ -152,12 +167,14 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
         first_draw, first = first_of_kind.setdefault(step := method.step(t), (draw, matrix))
         if not (step.losses or are_equal(matrix, first)) and differs(t, first_draw, first):
             found = found._replace(reads_time=True)
-    return Behaviour(f"it keeps a counter in its state ({counter}), which may change any step") if counter else found
+    if resumed.network.has_seen_negative_weight:
+        return Behaviour("its leaders depend on more than the losses, and no bound covers their negative weights")
+    return Behaviour(f"{_COUNTER} ({counter}), which may change any step") if counter else found
 
 
 def _find_counter(run: RunningStep, earlier: dict[str, np.ndarray], times: Sequence[int]) -> str:
-    """Return the name of a state that keeps growing by whole numbers, unless it may serve the scores of leaders."""
-    if any(run.method.step(t).judge in run.method.state for t in times):
+    """Return the name of a state that keeps growing by whole numbers, unless it may serve to choose leaders."""
+    if run.replaces_leaders or any(run.method.step(t).judge in run.method.state for t in times):
         return ""
     growth = {name: values - earlier[name] for name, values in run.memory.items() if run.method.state[name] != "row"}
     return next((name for name, each in growth.items() if each.max() >= 1 and (each == each.round()).all()), "")
@@ -169,4 +186,4 @@ def _explain_difference(run: RunningStep, t: int, draw: Draw, models: np.ndarray
         return "it has a memory, or its own random numbers: the same step gives different results"
     if not are_equal(run(t, draw, models).of_models, matrix @ models):
         return "its step is not linear in the models, or does not treat all their parameters alike"
-    return "it has a memory that changes its weights, and does not only choose its leaders"
+    return "it has a memory that changes its weights, in a way that the checker could not trace to its leaders alone"

@@ -41,7 +41,9 @@ def check_bound(setting: Setting, search: WindowSearch, results: dict[str, Resul
         windows, is_complete = search.useful(rate.low if len(setting.phases) == 1 else 0.0)
         for tau, q in windows:
             step, value = (partial(function, tau=tau, q=q) for function in (largest_window_step, window_rate_bound))
-            bounds.append(Bound(f"from τ = {tau} and q = {format_factor(q)}", step, value))
+            shortest = int(results["tau"].low)
+            reason = f", which gives a better bound than the shortest block, τ = {shortest}" * (tau > shortest)
+            bounds.append(Bound(f"from τ = {tau} and q = {format_factor(q)}{reason}", step, value))
     if not bounds:
         missing = undefined("it needs contraction over τ steps", False)
         return dict.fromkeys(("step_size", "bound"), missing if results["tau"].holds is False else results["tau"])

@@ -9,6 +9,8 @@ from aldsgd.theory.check_options import BASES, CONSTANTS, LEADER_FIELDS
 from aldsgd.theory.rounding import in_full
 from aldsgd.theory.setting import Setting
 
+_TITLES = {"aldsgd": "AL-DSGD", "ALDSGD": "AL-DSGD", "dpsgd": "D-PSGD", "DPSGD": "D-PSGD", "matcha": "MATCHA"}
+
 
 def describe(setting: Setting) -> list[str]:
     """Return one line per topic."""
@@ -23,13 +25,15 @@ def describe(setting: Setting) -> list[str]:
 
 def method_title(setting: Setting) -> str:
     """Name the method that was checked, with its options."""
+    source = "the probed code" if setting.probed is not None else "the given matrices"
     if setting.matrix is not None and not setting.has_leaders:
-        return "The given matrices"
+        return source.capitalize()
     name = plain(setting.method_name) or (
         "aldsgd" if setting.has_leaders else BASES[setting.base_name].replace("the", "The", 1)
     )
     options = ", ".join(f"{option} = {plain(str(value))}" for option, value in _options(setting).items())
-    return ("AL-DSGD" if name in ("aldsgd", "ALDSGD") else name) + (f" with {options}" if options else "")
+    name = _TITLES.get(name, name) + f" on {source}" * (setting.matrix is not None)
+    return name + (f" with {options}" if options else "")
 
 
 def _options(setting: Setting) -> dict[str, object]:

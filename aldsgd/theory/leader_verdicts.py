@@ -15,7 +15,8 @@ from aldsgd.theory.verdicts import Result, format_number, undefined
 
 RANGE_ROWS = ("alpha_range", "weight_range")
 LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", *RANGE_ROWS)
-REMEMBERED = undefined("its leaders depend on earlier steps, so they are not independent random draws")
+_DEPENDENT = "its leaders depend on earlier steps or on other inputs than the losses"
+REMEMBERED = undefined(f"{_DEPENDENT}, so only the worst case applies")
 
 
 def judge_consensus(random_rate: Result, worst_rate: Result, *, remembers: bool, is_split: bool) -> Result:
@@ -30,9 +31,9 @@ def judge_consensus(random_rate: Result, worst_rate: Result, *, remembers: bool,
     if worst_rate.holds:
         return as_upper_bound(worst_rate)
     if worst_rate.method == "none":
-        return undefined(f"its leaders depend on earlier steps, and {worst_rate.value.removeprefix('none: ')}")
+        return undefined(f"{_DEPENDENT}, and {worst_rate.value.removeprefix('none: ')}")
     doubt = "some sequences of leaders keep" if worst_rate.holds is False else "no bound rules out leaders that keep"
-    return undefined(f"its leaders depend on earlier steps, and {doubt} the workers apart")
+    return undefined(f"{_DEPENDENT}, and {doubt} the workers apart")
 
 
 def as_upper_bound(rate: Result) -> Result:

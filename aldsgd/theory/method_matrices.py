@@ -89,7 +89,9 @@ class Reading:
         return self._observe(self.declared, self.timeline)
 
     def runner(self, found: Behaviour) -> RunningStep:
-        return RunningStep(self.method, self.lr, found.copies, found.weight, found.remembers_scores)
+        return RunningStep(
+            self.method, self.lr, found.copies, found.weight, found.remembers_scores, found.has_any_leaders
+        )
 
     @cached_property
     def timeline(self) -> Timeline:

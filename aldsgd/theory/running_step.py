@@ -16,6 +16,7 @@ from torch import Tensor
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.method.neighbourhood import Neighbourhood
+from aldsgd.method.step import Exchange
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.tracking.users_modules import of_the_user
 from aldsgd.training.settings import Settings
@@ -56,10 +57,25 @@ class _WatchedState(State):
 
 
 class _ScoredNetwork(LocalNetwork):
-    """A network that notes the scores which choose the leaders, and can send others in their place."""
+    """A network that notes the scores which choose the leaders, and can replace them, or the leaders themselves."""
 
     sent: Tensor | None = None
     replacement: Tensor | None = None
+    #: If there is one, it draws a random neighbour in place of each leader that a user's function has chosen.
+    leader_seed: int | None = None
+    has_seen_negative_weight = False
+
+    def coefficients(
+        self, exchange: Exchange, hood: Neighbourhood, scores: Tensor | None, lr: float | Tensor, tensors: list[Tensor]
+    ) -> Tensor:
+        hood.overrule = None if self.leader_seed is None else self._draw_leaders
+        return super().coefficients(exchange, hood, scores, lr, tensors)
+
+    def _draw_leaders(self, hood: Neighbourhood, index: int, chosen: Tensor) -> Tensor:
+        """Nonnegative weights are a mixture of single leaders, so the worst of those is the worst of all."""
+        self.has_seen_negative_weight |= bool((chosen < 0).any())
+        scores = torch.from_numpy(np.random.default_rng([self.leader_seed or 0, index + 1]).random(len(chosen)))
+        return torch.zeros_like(chosen).index_fill_(0, hood.first_smallest(scores), 1.0)
 
     def all_losses(self, losses: Tensor) -> Tensor:
         self.sent = losses.clone()
@@ -76,9 +92,10 @@ class RunningStep:
         copies: The tensors of the method's state that are rows of Z.
         weight: For push-sum, the name of the weights w. The rows of Z are then the models times w.
         replaces_scores: Whether the losses choose the leaders in place of a score from the method's state.
+        replaces_leaders: Whether random neighbours lead in place of those that a user's functions choose.
 
     Attributes:
-        has_drawn: Whether the last step took random numbers from torch's generator.
+        has_drawn: Whether the last step took random numbers.
     """
 
     has_drawn = False
@@ -90,9 +107,10 @@ class RunningStep:
         copies: tuple[str, ...] = (),
         weight: str = "",
         replaces_scores: bool = False,
+        replaces_leaders: bool = False,
     ) -> None:
         self.method, self.n, self.lr = method, method.n, lr
-        self.weight, self.replaces_scores = weight, replaces_scores
+        self.weight, self.replaces_scores, self.replaces_leaders = weight, replaces_scores, replaces_leaders
         self.size = (method.n + method.centres) * (1 + len(copies))
         x = torch.eye(method.n + method.centres, self.size + method.n, dtype=torch.float64)
         self.network = _ScoredNetwork(method.n, centres=method.centres)
@@ -139,8 +157,9 @@ class RunningStep:
             self._local.acting = None if step.acting is None else sorted(step.acting)
             network.step, network.sent = t, None
             network.replacement = losses if self.replaces_scores and step.judge in self.method.state else None
+            network.leader_seed = draw.seed if self.replaces_leaders else None
             advance(self.method, step, network, state, torch.from_numpy(gradients), self._local, losses)
-            self.has_drawn = not torch.equal(seeded, torch.get_rng_state())
+            self.has_drawn = self.replaces_leaders or not torch.equal(seeded, torch.get_rng_state())
 
 
 def are_equal(one: np.ndarray, other: np.ndarray) -> bool:

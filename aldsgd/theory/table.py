@@ -27,10 +27,18 @@ _BASE_ROWS = (
     "bound",
 )
 _LOSSES = "The losses are independent between workers and steps, and uniform on [0, 1]."
-_LEGEND = (
-    "W is the averaging matrix of the base algorithm, and C is the mixing matrix with leaders. In the long run, each "
-    "step multiplies the workers' expected squared distance from their mean by the contraction rate r. Without "
-    "leaders, a single step multiplies it by at most ρ."
+_SYMBOLS = (
+    "W is the averaging matrix of the base algorithm, and α is its weight on an edge. In the long run, each step "
+    "multiplies the workers' expected squared distance from their mean by the contraction rate r. Without leaders, a "
+    "single step multiplies it by at most ρ, and a block of τ steps by at most q. The bound is for K steps with the "
+    "learning rate η, on the models X and their stochastic gradients G. F is the mean loss, Δ is its first value minus "
+    "its minimum, and L is the Lipschitz constant of a gradient. σ is the RMS noise of a stochastic gradient, and ζ is "
+    "the RMS distance of a worker's gradient from ∇F."
+)
+_SYMBOLS_OF_C = "C is the mixing matrix of the whole method."
+_SYMBOLS_OF_LEADERS = (
+    "w_N and λ_N are the averaging weight and the pull of the lowest-loss leader, and w_τ and λ_τ those of the "
+    "highest-degree leader. ω is the weight that both get in C."
 )
 _ESTIMATE_NOTE = (
     "Values marked (estimate) come from a sample. A range for such a rate is its 99 % interval, or its spread over the "
@@ -83,9 +91,9 @@ def assumed(setting: Setting) -> list[str]:
     return [*setting.notes, *[_LOSSES] * (setting.has_leaders and not setting.reading.behaviour.remembers_scores)]
 
 
-def legend(checks: Mapping[str, Check]) -> str:
+def legend(setting: Setting, checks: Mapping[str, Check]) -> str:
     """Explain the symbols and the marks of the table."""
-    sentences = [_LEGEND]
+    sentences = [_SYMBOLS, *[_SYMBOLS_OF_C] * setting.is_judged_by_c, *[_SYMBOLS_OF_LEADERS] * setting.has_leaders]
     if any(check.method == "estimate" for check in checks.values()):
         sentences.append(_ESTIMATE_NOTE)
     if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
@@ -116,7 +124,7 @@ class Checks(dict[str, Check]):
     def __init__(self, setting: Setting, checks: Mapping[str, Check]) -> None:
         super().__init__(checks)
         # Only text is kept. A setting may hold the user's functions, and could then not be pickled.
-        notes = " ".join([*(f"Assumed: {note}" for note in assumed(setting)), legend(checks)])
+        notes = " ".join([*(f"Assumed: {note}" for note in assumed(setting)), legend(setting, checks)])
         self._html = f"{as_html(sections(setting, checks))}\n<p>{escape(notes)}</p>"
 
     def _repr_html_(self) -> str:

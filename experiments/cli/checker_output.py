@@ -58,7 +58,7 @@ def as_text(
         as_labelled_lines(summarise_base(setting, checks).items(), width).splitlines(),
         [line for topic in describe(setting) for line in _wrap(topic, width, indent=10)],
         _table(setting, checks, width),
-        _wrap(legend(checks), width, indent=0),
+        _wrap(legend(setting, checks), width, indent=0),
     ]
     return "\n\n".join("\n".join(block) for block in blocks if block) + "\n"
 

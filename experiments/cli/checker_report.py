@@ -88,13 +88,13 @@ def write_report(
         setting=described,
         origin=origin_lines,
         table=Markup(as_html(table)),
-        legend=legend(checks),
+        legend=legend(setting, checks),
         graph=_graph_picture(setting),
         about_training=public(about_training),
         curves=curves,
     )
     sentences = [f"{label}: {text}." for label, text in (*origin_lines, *described)]
-    details = " ".join([*sentences, *(note for _, note in assumptions), legend(checks)])
+    details = " ".join([*sentences, *(note for _, note in assumptions), legend(setting, checks)])
     return _write(path, page, _as_latex(table, details))
 
 

@@ -30,15 +30,20 @@ def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:
 
 def summarise(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
     """Answer the main questions about the method that was named."""
-    if setting.is_judged_by_c:
-        answer = _summarise_led_method(setting, checks)
-    else:
-        answer = _summarise_matrices(setting, checks)
+    answer = {"Method": _name_method(setting)}
+    answer |= (_summarise_led_method if setting.is_judged_by_c else _summarise_matrices)(setting, checks)
     if checks["steady"].holds is not None:
         answer["Run"] = checks["steady"].value
     if (setting.matrix is None or setting.has_leaders) and edits():
         answer["Edited code"] = ", ".join(edit.partition(":")[0] for edit in edits())
     return answer
+
+
+def _name_method(setting: Setting) -> str:
+    """A graph alone stands for its base algorithm, whose verdicts could be mistaken for those of AL-DSGD."""
+    if setting.method is None and setting.matrix is None and not setting.has_leaders:
+        return f"{method_title(setting)}, without leaders; add --method aldsgd to check AL-DSGD on this graph"
+    return method_title(setting)
 
 
 def summarise_base(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
@@ -59,7 +64,7 @@ def summarise_base(setting: Setting, checks: Mapping[str, Check]) -> dict[str, s
 
 def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
     connected, mean, worst = (checks[key] for key in ("connected", "mean_preserved", "worst_rate"))
-    answer = {"Method": method_title(setting), "Connected": _yes_or_no(connected, connected.value)}
+    answer = {"Connected": _yes_or_no(connected, connected.value)}
     if checks["edges_used"].holds is not None:
         answer["Edges"] = checks["edges_used"].value
     is_square = not (setting.algorithm.centres or setting.reading.behaviour.copies)
@@ -67,7 +72,8 @@ def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict
     answer["Mean preserved"] = _yes_or_no(mean, f"{reason} ({mean.value})")
     answer["Consensus"] = _consensus_with_leaders(setting, checks)
     if worst.method != "none" and setting.has_leaders:
-        answer["Worst case"] = f"{worst.value}, if an adversary chooses the losses"
+        chosen = "leaders" if setting.reading.behaviour.has_any_leaders else "losses"
+        answer["Worst case"] = f"{worst.value}, if an adversary chooses the {chosen}"
     return answer
 
 

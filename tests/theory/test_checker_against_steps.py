@@ -251,6 +251,64 @@ class Smoothed(Decaying):
         yield from super().update(step, state, gradients, local)
 
 
+class Relative(ALDSGD):
+    """The leader's loss is lowest compared with its own running mean."""
+
+    own = {"usual": "number"}
+
+    def loss_leader(self, table):
+        ratio = table.losses / table.numbers["usual"].clamp_min(1e-8)
+        return table.one_hot(torch.where(table.is_candidate, ratio, torch.inf).argmin(dim=1))
+
+    def update(self, step, state, gradients, local):
+        state.usual[:, 0].lerp_(state.losses, 1.0 if state.t == 0 else 0.1)
+        yield from super().update(step, state, gradients, local)
+
+
+class Rested(ALDSGD):
+    """Both leaders are soft, and prefer the workers that have not led for long."""
+
+    own = {"idle": "number", "calls": "number", "as_degree_leader": "number"}
+
+    def loss_leader(self, table):
+        return (table.numbers["idle"] / (1 + table.numbers["calls"]) - table.losses).softmax(dim=1)
+
+    def degree_leader(self, table):
+        return table.one_hot((table.degrees * (1 + table.numbers["idle"])).argmax(dim=1))
+
+    def update(self, step, state, gradients, local):
+        yield from super().update(step, state, gradients, local)
+        state.idle, state.calls = (state.idle + 1) * (state.as_degree_leader == 0), state.calls + 1
+
+
+def step_with_leaders(by_loss, by_degree, **options):
+    """Return the real step on a ring in which the workers follow these columns of their tables."""
+    hooks = {"loss_leader": lambda _, table: table.one_hot(torch.tensor(by_loss))}
+    if by_degree is not None:
+        hooks["degree_leader"] = lambda _, table: table.one_hot(torch.tensor(by_degree))
+    return real_steps(type("Fixed", (ALDSGD,), hooks)(DPSGD(ring(WORKERS)), **options), [0], ORDERS[:1])[0, 0]
+
+
+@pytest.mark.parametrize(
+    "kind, options", [(Relative, {}), (Relative, {"order": "printed"}), (Relative, {"period": 3}), (Rested, {})]
+)
+def test_numbers_that_only_choose_leaders_get_the_verdict_for_any_leaders(kind, options):
+    checks = compare(Setting(method=kind(DPSGD(ring(4)), **options), **CONSTANTS), kind(DPSGD(ring(4)), **options))
+    assert [checks[key].holds for key in ("connected", "consensus", "mean_preserved")] == [True, True, False]
+    assert checks["random_rate"].method == "none"
+    if "period" not in options:  # no leaders that stay for ever do worse, even those that no order of losses gives
+        columns = list(itertools.product(range(3), repeat=WORKERS))
+        steps = [step_with_leaders(each, each if kind is Rested else None, **options) for each in columns]
+        assert max(radius([CENTRE @ step]) ** 2 for step in steps) <= checks["consensus"].high + 1e-9
+
+
+def test_leaders_from_numbers_get_no_yes_if_some_of_them_keep_the_workers_apart():
+    options = {"c1": 1.0, "c2": 0.0, "p1": 0.0, "p2": 0.0}
+    assert np.array_equal(step_with_leaders((0, 0, 0, 0), None, **options), EYE)
+    consensus = check_assumptions(Setting(method=Relative(DPSGD(ring(4)), **options), **CONSTANTS))["consensus"]
+    assert consensus.holds is None and "keep the workers apart" in consensus.value
+
+
 def on_matrices(matrices):
     """Return D-PSGD in which each worker receives the models to which it gives a weight."""
     arcs = ([[(j, i)] for i, j in np.argwhere(matrix).tolist() if i != j] for matrix in matrices)

@@ -1,5 +1,6 @@
 """The checker says "yes" only with grounds, at the sizes that people use, and shows no more than was asked for."""
 
+import re
 import sys
 
 import numpy as np
@@ -149,8 +150,8 @@ def test_a_terminal_gets_the_summary_unless_more_is_asked_for(
     monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
     main(arguments=["--matrix", "good.npy", *options.split()])
     output = capsys.readouterr().out
-    assert output.startswith("Connected:") and ("Bound:" in output) == is_full
-    assert is_full or len(output.splitlines()) < 10
+    assert output.startswith("Method:         The given matrices\nConnected:") and ("Bound:" in output) == is_full
+    assert is_full or len(output.splitlines()) < 11
 
 
 def test_the_verdict_on_the_paper_comes_first(capsys):
@@ -159,6 +160,35 @@ def test_the_verdict_on_the_paper_comes_first(capsys):
     for finding in ("workers 0 and 4 are disconnected", "connects all", "does not preserve the mean", "does not apply"):
         assert finding in verdict
     assert summary.startswith("Method: AL-DSGD Connected: yes") and "Mean preserved: NO" in summary
+
+
+@pytest.mark.parametrize(
+    "options, name",
+    [("", "D-PSGD"), ("--base matcha", "MATCHA"), ("--base authors", "The authors' D-PSGD schedule")],
+)
+def test_a_graph_alone_names_its_method_and_the_option_that_checks_aldsgd_there(options, name, capsys):
+    def summary(*more):
+        main(arguments=["--graph", "ring", "--workers", "4", "--steps", "2000", *options.split(), *more])
+        return " ".join(capsys.readouterr().out.split("\n\n")[0].split())
+
+    alone = summary()
+    assert alone.startswith(f"Method: {name}, without leaders;") and "Mean preserved: yes" in alone
+    led = summary(*alone.partition("; add ")[2].split()[:2])
+    assert led.startswith("Method: AL-DSGD") and "Mean preserved: NO" in led
+
+
+@pytest.mark.parametrize("options", ["", "--method lsgd", "--graph ring --smoothness 1 --sigma 1 --zeta 1 --gap 1"])
+def test_every_symbol_is_defined_below_the_table(options, capsys):
+    main(arguments=["--steps", "2000", *options.split()])
+    report, _, legend = capsys.readouterr().out.rpartition("\n\n")
+    symbol = re.compile(r"[wλ]_[Nτ]|[α-ωΔ]|(?<![A-Za-z'-])[CFGKLWXqr](?![A-Za-z-])")
+    assert {"r", "η", "K"} <= set(symbol.findall(report)) <= set(symbol.findall(legend))
+
+
+def test_a_bound_from_a_longer_block_than_the_shortest_says_why():
+    checks = check_assumptions(graph="paper:100", graphs=2, base="authors", leaders=False)
+    assert checks["tau"].low == 3
+    assert checks["step_size"].value.endswith("q = 0.184, which gives a better bound than the shortest block, τ = 3")
 
 
 @pytest.mark.parametrize("name", ["split", "oscillating", "one_way"])
@@ -190,7 +220,7 @@ def test_the_figure_has_the_groups_side_by_side_and_each_kind_of_edge(files, tmp
 def test_one_file_gives_the_weights_and_the_graph_and_one_way_edges_are_named(tmp_path, capsys):
     np.savez(tmp_path / "both.npz", links=np.ones((4, 4)) - np.eye(4), weights=one_peer(4, 1))
     main(arguments=["--matrix", f"{tmp_path}/both.npz", "--graph", f"{tmp_path}/both.npz:links"])
-    edges, direction = capsys.readouterr().out.splitlines()[1:3]
+    edges, direction = capsys.readouterr().out.splitlines()[2:4]
     assert edges.endswith("2 of 6 unused: 0-2, 1-3") and direction.endswith("4 edges")
 
 

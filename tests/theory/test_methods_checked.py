@@ -179,6 +179,29 @@ class Cautious(ALDSGD):
         state.x.lerp_(before, state.smooth)
 
 
+class ByNumbers(ALDSGD):
+    own = {"smooth": "number"}
+
+    def loss_leader(self, table):
+        return (-table.losses - table.numbers["smooth"]).softmax(dim=1)
+
+    def update(self, step, state, gradients, local):
+        state.smooth[:, 0].lerp_(state.losses, 0.1)
+        yield from super().update(step, state, gradients, local)
+
+
+class CautiousByNumbers(ByNumbers):
+    def update(self, step, state, gradients, local):
+        before = state.x.clone()
+        yield from super().update(step, state, gradients, local)
+        state.x.lerp_(before, state.smooth)
+
+
+class Extrapolating(ByNumbers):
+    def loss_leader(self, table):
+        return 2 * super().loss_leader(table) - table.one_hot(table.losses.argmin(dim=1))
+
+
 class Counting(ALDSGD):
     calls = 0
 
@@ -203,6 +226,8 @@ class CountingInState(ALDSGD):
     "method, reason",
     [
         (lambda: Cautious(DPSGD(ring(4))), "memory that changes its weights"),
+        (lambda: CautiousByNumbers(DPSGD(ring(4))), "could not trace to its leaders alone"),
+        (lambda: Extrapolating(DPSGD(ring(4))), "negative weights"),
         (lambda: Counting(DPSGD(ring(4))), "its attribute calls"),
         (lambda: CountingInState(DPSGD(ring(4))), "memory that changes its weights"),
         (lambda: Clipped(DPSGD(ring(4))), "not linear"),

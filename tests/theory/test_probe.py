@@ -231,6 +231,14 @@ def test_findings_with_gloo(tmp_path):
 
 
 @pytest.mark.long
+def test_a_whole_training_step_for_gpus_gives_the_matrix_of_its_averaging():
+    """Its ranks are spawned, so that torch's compiler is first imported under the simulated GPU."""
+    result = probe("tests.helpers.training_script:setup", 2, steps=6, timeout=300)
+    assert not result.fault
+    np.testing.assert_allclose(result.matrices, np.tile([[0.75, 0.25], [0.25, 0.75]], (6, 1, 1)), atol=1e-6)
+
+
+@pytest.mark.long
 @needs_mpi
 def test_findings_with_mpi_and_one_verdict_of_the_command(tmp_path):
     program = [sys.executable, "-c", probing(FINDINGS, tmp_path / "results") + RUN_CHECK]

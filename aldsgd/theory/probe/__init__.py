@@ -38,7 +38,8 @@ def probe(
     Args:
         setup: A function ``setup(rank, workers)``, or its name as "module:function". It runs once on each rank, and
             returns ``average(x, step)``, which returns the averaged float32 vector or changes ``x`` in place. If it is
-            ``setup(rank, workers, model)``, it gets a small ``nn.Module``, which ``average(model, step)`` changes.
+            ``setup(rank, workers, model)``, it gets a small ``nn.Linear``, which ``average(model, step)`` changes.
+            That may be a whole training step, since the model's gradients and the optimizers' weight decay are zero.
             If no single matrix explains the results, it runs twice more with a longer vector, to find the parts.
         workers: The number of ranks. Under ``mpirun``, it may be left out.
         steps: The number of steps to record. The default is 256, or as many as the limit on memory allows.

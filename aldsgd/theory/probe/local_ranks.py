@@ -179,6 +179,7 @@ def _join_process_group(rank: int, workers: int, folder: Path) -> None:
     torch.set_num_threads(1)
     os.environ[INTERFACE] = loopback_interface()
     os.environ.update(RANK=str(rank), LOCAL_RANK=str(rank), WORLD_SIZE=str(workers), LOCAL_WORLD_SIZE=str(workers))
+    os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="0")  # which scripts read; the ranks meet through a file
     store = dist.FileStore(str(folder / "store"), -1)
     # The supervisor decides when the ranks hang.
     dist.init_process_group("gloo", store=store, rank=rank, world_size=workers, timeout=timedelta(days=1))

@@ -13,6 +13,7 @@ from unittest.mock import patch
 
 import numpy as np
 import torch
+from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from aldsgd.support.errors import ConfigError, brief, one_line
 from aldsgd.theory.probe.on_cpu import on_the_cpu
@@ -47,6 +48,8 @@ class ProbedRank:
         try:
             with (
                 on_the_cpu(),
+                register_optimizer_step_pre_hook(_turn_off_weight_decay),
+                patch.object(sys, "argv", sys.argv[:1]),  # a training script may parse its options on import
                 redirect_stdout(sys.stderr),  # the standard output is for the verdict
                 patch.object(threading, "excepthook", lambda raised: self._fail(raised.exc_value)),
             ):
@@ -64,7 +67,7 @@ class ProbedRank:
 
     def _take_steps(self, on_step: Callable[[int], None]) -> np.ndarray:
         setup, inputs = _load(self._setup), self._inputs
-        model = torch.nn.Linear(inputs.length // inputs.bias - 1, inputs.bias) if _takes_model(setup) else None
+        model = _model_without_gradients(inputs) if _takes_model(setup) else None
         average = setup(self._rank, inputs.workers, **({} if model is None else {"model": model}))
         if not _takes_two_arguments(average):
             form = "average(x, step)" if model is None else "average(model, step)"
@@ -79,6 +82,21 @@ class ProbedRank:
             else:
                 outputs[step] = _renamed(_average_model, name)(average, model, x, step)
         return outputs
+
+
+def _model_without_gradients(inputs: Inputs) -> torch.nn.Linear:
+    """Return a model whose gradients are zero, so that a whole training step only mixes it."""
+    model = torch.nn.Linear(inputs.length // inputs.bias - 1, inputs.bias)
+    for parameter in model.parameters():
+        parameter.register_hook(torch.zeros_like)
+    return model
+
+
+def _turn_off_weight_decay(optimizer: torch.optim.Optimizer, *_: Any) -> None:
+    """It belongs to the gradient, but would look like weights that sum to less than 1."""
+    for group in optimizer.param_groups:
+        if "weight_decay" in group:
+            group["weight_decay"] = 0.0
 
 
 def _renamed(function: Callable[..., np.ndarray], name: str) -> Callable[..., np.ndarray]:
@@ -133,5 +151,5 @@ def _average_model(average: Callable[..., Any], model: torch.nn.Linear, x: torch
     with torch.no_grad():
         model.weight.copy_(x[: -model.out_features].view_as(model.weight))
         model.bias.copy_(x[-model.out_features :])
-        average(model, step)
-        return torch.cat([model.weight.reshape(-1), model.bias]).float().numpy()
+    average(model, step)
+    return torch.cat([model.weight.reshape(-1), model.bias]).detach().float().numpy()

@@ -60,12 +60,14 @@ def stack_outputs(statuses: list[Status]) -> np.ndarray:
     return np.stack([status.outputs for status in statuses if status.outputs is not None], axis=1)
 
 
+def is_users_file(file: str) -> bool:
+    """Return whether a file belongs neither to an installed library nor to this package."""
+    return file.endswith(".py") and not any(map(Path(file).is_relative_to, _LIBRARIES))
+
+
 def users_line(frames: Iterable[tuple[str, object]]) -> str:
-    """Name the first of these (file, line) that belongs neither to an installed library nor to this package."""
-    for file, line in frames:
-        if file.endswith(".py") and not any(map(Path(file).is_relative_to, _LIBRARIES)):
-            return f"{file}, line {line}"
-    return ""
+    """Name the first of these (file, line) that is the user's."""
+    return next((f"{file}, line {line}" for file, line in frames if is_users_file(file)), "")
 
 
 def describe_place(status: Status) -> str:
