@@ -7,8 +7,9 @@ python -m figures.all --only sparsity theory_floor        the figures of some sc
 python -m figures.all --only sparsity.cpu                 from preset cpu instead of the default one
 """
 
+import os
 import sys
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from functools import partial
 from importlib import import_module
 from pathlib import Path
@@ -16,19 +17,25 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from aldsgd.plots.options import OWN_FIGURES, output_folder
+from aldsgd.plots.sheets import requested
+from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.records.listings import MissingRuns, NoExperiments, lists
-from aldsgd.support.commands import find, registry
+from aldsgd.records.log_files import is_bundled
+from aldsgd.records.store import check_folder
+from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.forked import run_all
+from aldsgd.support.forked import reporting, run_all
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
-from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.worker_logs import unlisted_runs
-from experiments.study.catalogue import recorded_studies, studies_of, study_named
+from experiments.running.command import plain_warnings
+from experiments.study.catalogue import folder_for, load_log, recorded_studies, refresh_logs, study_named
 from experiments.study.definition import Study
-from figures import style
-from figures.catalogue import Draw, draw_functions
-from figures.common import holds_committed_runs, script
+from experiments.study.lookup import loading_once
+from figures.catalogue import draw_study
+from figures.common import Draw
+from figures.options import parser
 from figures.page.index import write_page
 from figures.worker_curves import draw_logs, logs_outside_experiments
 
@@ -36,110 +43,73 @@ from figures.worker_curves import draw_logs, logs_outside_experiments
 SEARCHES = tuple(name for name, entry in registry().items() if entry.module.startswith("experiments.searches."))
 #: The grid is also drawn only on request, since the figures of the paper's scripts show all its runs.
 ON_REQUEST = (*SEARCHES, "paper_grid")
+#: The figures of the report and of the theory have no log of their own. Their name -> their module and their script.
+COMPUTED = {
+    prefix + module.removeprefix(package): (module, script.name)
+    for package, prefix in {"figures.report.": "", "figures.theory.": "theory_"}.items()
+    for script in registry().values()
+    for module in script.figures
+    if module.startswith(package)
+}
 
 
-def recorded(results: Path) -> list[str]:
-    """Return the name of everything that has results to draw. Raises ConfigError if there is nothing."""
-    # The theory scripts have no list of runs.
-    unlisted = [name for name, entry in registry().items() if entry.figures and records.described(results, name)]
-    try:
-        listed = [study.output for study in recorded_studies(results)]
-    except ConfigError:
-        if not unlisted:
-            raise
-        listed = []
-    # These are computed from the runs of other experiments.
-    has_mid = any("mid" in lists(results, name) for name in ("paper_final_accuracy", "final_accuracy"))
-    has_baseline = any(FullSizeRuns.load(results).seeds(name) for name in ("baseline", "sparse_baseline"))
-    derived = {"leader_effects": has_mid, "group_size": has_mid, "full_size_curves": has_baseline}
-    return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
+def _computed(results: Path) -> list[str]:
+    """Return the theory's figures whose tables a folder has. Our own folder also has the figures of our report."""
+    return [
+        name
+        for name, (_, script) in COMPUTED.items()
+        if (records.described(results, script) if name.startswith("theory_") else is_bundled(results))
+    ]
 
 
-def _without_those_on_request(names: list[str]) -> list[str]:
-    return [name for name in names if name not in ON_REQUEST] or names
-
-
-def figures_of_study(results: Path, study: Study) -> list[Draw]:
+def _figures_of_study(results: Path, study: Study) -> list[Draw]:
     """Return the functions that draw a study at the presets that are shown if the user names none."""
-    presets = [name.partition(".")[2] for name in study.output_names(results)]
-    return [function for preset in presets for function in draw_functions(study, preset)]
-
-
-def figures_named(results: Path, name: str) -> list[Draw]:
-    """Return the functions that draw one study, or the one registered figure that has this name."""
-    if not find(name) and name in _registered_figures():
-        module, _ = _registered_figures()[name]
-        return [import_module(module).draw]
-    return figures_of_study(results, study_named(name))
-
-
-def _registered_figures() -> dict[str, tuple[str, str]]:
-    """Return the name that ``--only`` gives each figure of the report and the theory -> its module and its results."""
-    prefixes = {"figures.report": "", "figures.theory": "theory_"}
-    figures = {}
-    for entry in registry().values():
-        for module in entry.figures:
-            package, _, name = module.rpartition(".")
-            if package in prefixes:
-                figures[prefixes[package] + name] = module, entry.listed_as
-    return figures
+    return [partial(draw_study, study, preset=name.partition(".")[2]) for name in study.output_names(results)]
 
 
 def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
-    studies = [study for study in studies_of(name) or [study_named(name)] if study.load(results).has_runs]
-    if not studies:  # theory scripts and derived figures have no runs of their own
-        available = recorded(results)
-        _, source = _registered_figures().get(name, (None, None))
-        if name not in available and source not in available:
-            raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
-    if not preset:
-        functions = [function for study in studies for function in figures_of_study(results, study)]
-        return functions or figures_named(results, name)
-    if not any(draw_functions(study, preset) for study in studies):
-        raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
-    presets = {study.output: study.recorded_presets(results) for study in studies}
-    if not (studies := [study for study in studies if preset in presets[study.output]]):
-        known = ", ".join(dict.fromkeys(each for own in presets.values() for each in own))
-        raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {known}")
-    return [function for study in studies for function in draw_functions(study, preset)]
+    if modules := [module for own, (module, script) in COMPUTED.items() if name in (own, script)]:
+        if preset:
+            raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
+        return [import_module(module).draw for module in modules]
+    study = study_named(name)
+    if not (presets := study.recorded_presets(results)):
+        known = _computed(results) + [study.output for study in recorded_studies(results)]
+        raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(known)}")
+    if preset and preset not in presets:
+        raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")
+    return [partial(draw_study, study, preset=preset)] if preset else _figures_of_study(results, study)
 
 
-def shares_only_some_runs(results: Path, name: str) -> bool:
-    """Return whether the figure ``runs`` says more than a study's own, which would have no complete comparison."""
-    if holds_committed_runs(results) or not unlisted_runs(results):
+def _has_only_baselines(results: Path, study: Study) -> bool:
+    """Return whether a study merely shares some baselines with a user's other runs, which ``runs`` shows together."""
+    if study.is_listed or is_bundled(results) or lists(results, study.output) or not unlisted_runs(results):
         return False
-    loaded = study_named(name).load(results)
-    return loaded.has_runs and not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
+    return load_log(study.name, results)["baseline"].eq("").all()
 
 
 def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
     if only:
         return [function for request in only for function in selected(results, request)]
-    if paper:
-        wanted = [study.output for study in recorded_studies(results, paper_only=True)]
-    else:
-        wanted = _without_those_on_request(recorded(results))
-    if not paper and (incomplete := [name for name in wanted if shares_only_some_runs(results, name)]):
+    computed = [] if paper else _computed(results)
+    try:
+        studies = recorded_studies(results, paper_only=paper)
+    except ConfigError:
+        if not computed:
+            raise
+        studies = []
+    studies = [study for study in studies if study.output not in ON_REQUEST] or studies
+    if not paper and (left_out := [study.output for study in studies if _has_only_baselines(results, study)]):
         print(
-            f"left out, because methods are missing or have changed settings: {', '.join(incomplete)}. To draw one, "
+            f"left out, because methods are missing or have changed settings: {', '.join(left_out)}. To draw one, "
             "repeat its training command with --show, or use --page.",
             file=sys.stderr,
         )
-        wanted = [name for name in wanted if name not in incomplete]
-    return [function for name in wanted for function in figures_named(results, name)]
-
-
-def _studies_on_page(results: Path) -> list[Study]:
-    """Return the paper's six studies for the project's folder, and all that were trained for any other."""
-    if holds_committed_runs(results):
-        return recorded_studies(results, paper_only=True)
-    try:
-        names = _without_those_on_request([study.output for study in recorded_studies(results)])
-    except NoExperiments:
-        return []
-    return [study_named(name) for name in names if not shares_only_some_runs(results, name)]
+        studies = [study for study in studies if study.output not in left_out]
+    functions = [function for study in studies for function in _figures_of_study(results, study)]
+    return [*functions, *(import_module(COMPUTED[name][0]).draw for name in computed)]
 
 
 def _draw_if_recorded(function: Draw, results: Path, out: Path, width: float) -> list[Path] | MissingRuns:
@@ -152,7 +122,7 @@ def _draw_if_recorded(function: Draw, results: Path, out: Path, width: float) ->
 def draw(
     results: Path,
     out: Path,
-    width: float = style.PAGE_WIDTH,
+    width: float = PAGE_WIDTH,
     only: Collection[str] | None = None,
     *,
     paper: bool = False,
@@ -167,9 +137,9 @@ def draw(
     """
     results = user_path(results)
     if page:
-        return write_page(results, Path(out), width, _studies_on_page(results))
+        return write_page(results, Path(out), width)
     # The project's own folder is left to its committed figures.
-    logs = [] if only or paper or holds_committed_runs(results) else logs_outside_experiments(results)
+    logs = [] if only or paper or is_bundled(results) else logs_outside_experiments(results)
     try:
         functions = wanted_figures(results, only, paper=paper)
     except NoExperiments:
@@ -189,5 +159,40 @@ def draw(
     return written
 
 
+def _folder_of_page(results: Path) -> Path:
+    """Return the folder for the page of a results folder. The name "paper" is reserved for the project's page."""
+    name = results.resolve().name
+    return OWN_FIGURES / ("paper" if is_bundled(results) else f"my_{name}" if name.lower() == "paper" else name)
+
+
+@reporting()
+@loading_once()
+def main(arguments: Sequence[str] | None = None) -> int:
+    """Run the command line. An error is one line and exit code 2."""
+    plain_warnings()
+    try:
+        options = parser().parse_args(arguments)
+        if options.results:
+            refresh_logs(options.results)
+        results = options.results or folder_for(options.only or [], paper=options.paper or options.page)
+        with requested(options.figure_width, options.figure_style) as width:
+            out = output_folder(options.out or (_folder_of_page(results) if options.page else None), width)
+            check_folder(out, out, "out")
+            written = draw(results, out, width, options.only, paper=options.paper, page=options.page)
+        if options.page:
+            print(f"Open {written[-1]} in a browser.", flush=True)
+        else:
+            print(*written, sep="\n", flush=True)
+            if any(path.with_suffix(".caption.txt").exists() for path in written):
+                print("Each caption is in the .caption.txt and .caption.tex files beside its figure.", file=sys.stderr)
+    except ConfigError as error:
+        print(f"figures.all: {error}", file=sys.stderr)
+        return 2
+    except BrokenPipeError:  # the reader, such as head, has seen enough
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 141
+    return 0
+
+
 if __name__ == "__main__":
-    sys.exit(script("all", draw))
+    sys.exit(main())

@@ -1,15 +1,15 @@
-"""The command line of every figure. Importing it loads no matplotlib, so that ``--help`` is quick."""
+"""The command line of ``figures.all``. Importing it loads no matplotlib, so that ``--help`` is quick."""
 
 import sys
 from pathlib import Path
 
-from aldsgd.plots.options import OUT_HELP, OWN_FIGURES, add_style_options  # noqa: F401
+from aldsgd.plots.options import OUT_HELP, add_style_options, script_parser
 from experiments.running.options import Parser
 
-DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
+DESCRIPTION = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
-Its caption is written to NAME.caption.txt and .tex, and the values of the paper's figures to NAME.source.csv. Runs that
+Its caption is written to NAME.caption.txt and .tex, and its plotted values to NAME.source.csv. Runs that
 belong to no experiment, have changed settings or are unfinished are drawn worker by worker into runs.pdf.
 
 examples:
@@ -21,27 +21,24 @@ examples:
   python -m figures.all --results my_results --out my_results   from your own runs"""
 
 
-def parser(name: str) -> Parser:
-    """The options of ``figures.NAME``."""
-    one_figure = f"Draw {name} from the recorded runs, as PDF and PNG. The caption is written to a text file."
-    p = Parser(description=DESCRIPTION_OF_ALL if name == "all" else one_figure)
-    p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
+def parser() -> Parser:
+    p = Parser(description=DESCRIPTION)
+    p.add_argument("--results", type=Path, help="folder of the runs (default: results)")
     p.add_argument("--out", type=Path, help=OUT_HELP)
-    if name == "all":
-        selection = p.add_mutually_exclusive_group()
-        selection.add_argument("--paper", action="store_true", help="draw only the paper's six figures")
-        selection.add_argument(
-            "--page",
-            action="store_true",
-            help="also write the tables, and index.html with all tables and figures: the paper's six experiments for "
-            "the recorded runs, in my_figures/paper, and everything for your own, in my_figures/NAME_OF_YOUR_FOLDER",
-        )
-        selection.add_argument(
-            "--only",
-            nargs="+",
-            metavar="NAME",
-            help="draw only the figures of these scripts; NAME.PRESET selects a preset (default: all but the searches)",
-        )
+    selection = p.add_mutually_exclusive_group()
+    selection.add_argument("--paper", action="store_true", help="draw only the paper's six figures")
+    selection.add_argument(
+        "--page",
+        action="store_true",
+        help="also write the tables, and index.html with all tables and figures: the paper's six experiments for "
+        "the recorded runs, in my_figures/paper, and everything for your own, in my_figures/NAME_OF_YOUR_FOLDER",
+    )
+    selection.add_argument(
+        "--only",
+        nargs="+",
+        metavar="NAME",
+        help="draw only the figures of these scripts; NAME.PRESET selects a preset (default: all but the searches)",
+    )
     add_style_options(p)
     return p
 
@@ -50,6 +47,6 @@ def help_first() -> None:
     """End here with the help that ``python -m figures.NAME --help`` asks for: the script itself loads matplotlib."""
     asked = (word.removeprefix("-m") for word in sys.orig_argv)
     if script := next((word for word in asked if word.startswith("figures.")), None):
-        p = parser(script.partition(".")[2])
+        p = parser() if script == "figures.all" else script_parser()
         p.prog = f"python -m {script}"
         p.parse_args(["--help"])
