@@ -8,6 +8,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+import pandas as pd
+
 from aldsgd.records.archive import write_archive
 from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
@@ -15,7 +17,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import write_output
 from experiments.cli.run_lists import complete_runs, plan_command
 from experiments.study.definition import Study
-from experiments.study.results import Results
 
 #: Seeds below this are reserved for the recorded runs. Above it, two people almost never draw the same one.
 FIRST_SEED = 1_000
@@ -59,9 +60,9 @@ def _show_output(process: "subprocess.Popen[str]") -> None:
         print(line, end="", flush=True)
 
 
-def results_of_seed(study: Study, preset: str, seed: int, folder: Path) -> Results:
-    """Return the finished runs of one seed, without training the others."""
-    return study.load(folder, preset, seeds=[seed])
+def results_of_seed(study: Study, preset: str, seed: int, folder: Path) -> pd.DataFrame:
+    """Return the log of one seed's finished runs, without training the others."""
+    return study.load_new(folder, preset, seeds=[seed])
 
 
 def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | None:
