@@ -36,7 +36,6 @@ from experiments.study.lookup import loading_once
 from figures.catalogue import draw_study
 from figures.common import Draw
 from figures.options import parser
-from figures.page.index import write_page
 from figures.worker_curves import draw_logs, logs_outside_experiments
 
 #: Learning-rate searches are drawn only on request, since their tables say what they chose.
@@ -137,6 +136,8 @@ def draw(
     """
     results = user_path(results)
     if page:
+        from figures.page.index import write_page  # only here, since it loads the checker
+
         return write_page(results, Path(out), width)
     # The project's own folder is left to its committed figures.
     logs = [] if only or paper or is_bundled(results) else logs_outside_experiments(results)

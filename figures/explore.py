@@ -46,10 +46,14 @@ def conditions(root: Path, experiment: str) -> dict[str, pd.DataFrame]:
     else:
         log = listed_log(root, experiment)
     groups = [runs for _, runs in study_runs(log).groupby("condition")]
-    configs = [max((run.config for run in runs["run"]), key=lambda config: bool(config.get("graph"))) for runs in groups]
+    configs = [
+        max((run.config for run in runs["run"]), key=lambda config: bool(config.get("graph"))) for runs in groups
+    ]
     fields = {name: None for config in configs for name in config}
     of_methods = {"seed"}.union(*map(own_fields, configs))
-    differing = [name for name in fields if name not in of_methods and len({str(each.get(name)) for each in configs}) > 1]
+    differing = [
+        name for name in fields if name not in of_methods and len({str(each.get(name)) for each in configs}) > 1
+    ]
     found: dict[str, pd.DataFrame] = {}
     for number, (runs, config) in enumerate(zip(groups, configs, strict=True), 1):
         settings = ", ".join(describe_field(config, name) for name in differing if name in config)

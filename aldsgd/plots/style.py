@@ -1,4 +1,4 @@
-"""How every figure looks: panels, legends, captions, a fixed colour and marker per method, reproducible files.
+"""How every figure is made and saved: its panels, its legend, its caption, and files that are reproducible.
 
 Figures are made without pyplot, so nothing here touches the backend of a notebook that imports it.
 """
@@ -7,7 +7,6 @@ import io
 import re
 import textwrap
 from collections.abc import Callable, Sequence
-from functools import partial
 from pathlib import Path
 from string import ascii_lowercase
 from weakref import WeakKeyDictionary
@@ -19,33 +18,24 @@ from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.backends.backend_agg import FigureCanvasAgg
 from matplotlib.figure import Figure
-from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
-from matplotlib.transforms import ScaledTranslation
 
-from aldsgd.plots import source_data
-from aldsgd.plots.looks import Look, look
 from aldsgd.plots.sheets import (
     figure_size,
     magnification,
     magnify_marks,
     narrow,
     sheet,
-    small,
+    small,  # noqa: F401 - the figures take it from here, with ``narrow``
     warn_if_too_high,
 )
 from aldsgd.plots.widths import PAGE_WIDTH
-from aldsgd.support.forked import run_all
 from aldsgd.support.inline_figure import InlineFigure
 from aldsgd.support.outputs import write_output
-from aldsgd.support.statistics import Interval
 from aldsgd.tables.escaping import escape_formula, printable
-from aldsgd.tables.headings import shown_label
 from aldsgd.tables.latex_text import figure_caption
 
 Plot = Callable[[pd.DataFrame], Figure]
-FEW = 8  # a curve of more points has its interval shaded
-BESIDE = 12  # points over which curves of few points stand beside one another
 MOST_PIECES = 5  # lines into which one word is broken
 #: The formats of a figure, with the metadata that would make two files of the same figure differ.
 _LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",)}
@@ -148,12 +138,6 @@ def verbatim(name: str) -> str:
     return "\n".join(map(printable, name.split("\n"))).replace("$", r"\$")
 
 
-def brief(label: str) -> str:
-    """How a method is called where there is little room: shorter in a column."""
-    label = verbatim(shown_label(label))
-    return label.replace("three graphs", "3 graphs") if narrow() else label
-
-
 #: The parts of each figure's caption. They are written to a text file and never drawn into the image.
 CAPTIONS: WeakKeyDictionary[Figure, list[str]] = WeakKeyDictionary()
 #: The frame that was handed to seaborn for each figure. It is written to NAME.source.csv.
@@ -185,47 +169,12 @@ def letter_panels(fig: Figure) -> None:
         axes.set_title(f"({panel_letter(axes)}) {axes.get_title(loc='left')}".strip(), loc="left")
 
 
-def heading(fig: Figure, text: str) -> None:
-    """Begin the caption with what the whole figure shows."""
-    caption(fig, text, first=True)
-
-
 def caption_of(fig: Figure) -> str:
     """Return the caption of a figure as sentences, or "" if it has none."""
     sentences = (
         re.sub(r"^[a-z](?=[a-z]*\b(?!-))", lambda letter: letter[0].upper(), part) for part in CAPTIONS.get(fig, ())
     )
     return " ".join(f"{sentence.rstrip('.')}." for sentence in sentences)
-
-
-def curve(axes: Axes, place: int, label: str, x, mean, low, high, of: int = 1, **other) -> None:
-    """One method's curve and its interval; ``place`` counts the methods from 0, there are ``of`` of them; ``other``
-    differs from the method's own look.
-
-    A long curve has its interval shaded and about six markers, whose places follow from its own ``place``. A curve of a
-    few points has them all with bars, and stands a little beside those of the other methods, which else hide it.
-    """
-    style = look(label)._asdict() | other
-    if len(x) > FEW:
-        step = len(x) // 6
-        axes.fill_between(x, low, high, color=style["color"], alpha=0.15, linewidth=0)
-        axes.plot(x, mean, **style, markevery=(place % 11 * step // 11, step))
-        return
-    bars = np.array([np.subtract(mean, low), np.subtract(high, mean)])
-    style["markersize"] *= 0.75
-    axes.margins(x=0.14 if narrow() else 0.1)
-    drawn = axes.errorbar(x, mean, bars, **style, linewidth=0.8, elinewidth=0.7)
-    # Afterwards, so that the limits of the axis follow from the data alone.
-    shift = BESIDE * (place / (of - 1) - 0.5) if of > 1 else 0
-    for artist in drawn.get_children():
-        artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
-
-
-def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
-    """(means, half widths), in percent unless scaled; NaN where nothing was measured, width 0 of a single value."""
-    means = [np.nan if interval is None else scale * interval.mean for interval in intervals]
-    halves = [0.0 if interval is None else scale * interval.half_width for interval in intervals]
-    return np.array(means), np.nan_to_num(halves)
 
 
 def within_percent(axes: Axes) -> None:
@@ -240,15 +189,6 @@ def epoch_axis(axes: Axes) -> None:
     """A horizontal axis of whole epochs."""
     axes.set_xlabel("epoch")
     axes.xaxis.set_major_locator(MaxNLocator("auto", integer=True, steps=[1, 2, 5, 10]))
-
-
-def legend(
-    fig: Figure, labels: Sequence[str], columns: int = 4, note: str = "", shown: Callable[[str], Look] = look
-) -> None:
-    """Add a legend of methods below all panels, and a note to the caption. shown: gives the look of a label."""
-    handles = [Line2D([], [], **shown(label)._asdict(), label=wrapped(brief(label), small(), fig.get_figwidth() - 0.6))
-               for label in labels]  # fmt: skip
-    key(fig, handles, columns, note, handlelength=2 if narrow() else 2.6)
 
 
 def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, note: str = "", **options) -> None:
@@ -293,15 +233,14 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     """
     lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
-    contents = dict(zip(_LEFT_OUT, run_all([partial(render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
-    written = [write_output(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
+    written = [write_output(Path(f"{stem}{suffix}"), render(fig, suffix)) for suffix in _LEFT_OUT]
     if text := caption_of(fig):
         write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
         write_output(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
-    if len(values := SOURCES.get(fig, source_data.source_table(fig))):
+    if len(values := SOURCES.get(fig, pd.DataFrame())):
         text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
         table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")
-        write_output(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
+        write_output(Path(f"{stem}.source.csv"), table.encode())
     return written
 
 

@@ -23,7 +23,6 @@ from experiments.running import one_run
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
 from figures import all as all_figures
-from figures import common
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.public_sets import accept_any_images
@@ -50,7 +49,7 @@ def test_lines_of_what_was_typed_are_one_line(tmp_path):
         assert call(run, *SHORT, "--results", tmp_path, option, "one\ntwo").refused
 
 
-FIGURES = SimpleNamespace(main=lambda arguments: common.script("all", all_figures.draw, arguments))
+FIGURES = SimpleNamespace(main=lambda arguments: all_figures.main(arguments))
 
 
 @pytest.mark.parametrize("script, arguments, words", [

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from aldsgd.plots import style
 from experiments import convergence, run
 from experiments.cli import output
 from experiments.study.changed import changed_experiments
 from experiments.study.overrides import as_flags
-from figures import style
 from figures.page.sections import Writer
 from tests.helpers.calling import SHORT, call
 from tests.helpers.studies import run_study

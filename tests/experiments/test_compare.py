@@ -10,6 +10,7 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from aldsgd.plots import style
 from aldsgd.plots.curves import curve_looks
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
@@ -20,7 +21,6 @@ from experiments.report.links import first_reached
 from experiments.report.selections import latest, parse_fields
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
-from figures import style
 from figures.compare import draw_comparison
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import run_of

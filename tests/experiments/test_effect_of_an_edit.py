@@ -6,6 +6,7 @@ import pandas as pd
 import pytest
 
 from aldsgd import ALDSGD
+from aldsgd.plots import style
 from aldsgd.records.listings import read_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.tracking import certified, source
@@ -13,7 +14,6 @@ from experiments import all as all_command
 from experiments import main_result, quickstart, run
 from experiments.cli import output
 from experiments.study.changed import changed_experiments
-from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.studies import run_study
 

@@ -13,6 +13,7 @@ from matplotlib.figure import Figure
 
 import paper_tables
 from aldsgd.graphs.links import Link
+from aldsgd.plots import widths
 from aldsgd.records import provenance
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
@@ -45,7 +46,6 @@ from experiments.studies.robustness import half_rates
 from experiments.study.catalogue import listed_study
 from experiments.study.results import ListedTrial, Results, Row
 from figures import all as figures
-from figures import style
 from tests.helpers.calling import state_of_checkout
 from tests.helpers.pretended_runs import run_of
 from tests.helpers.studies import script_modules
@@ -182,7 +182,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
             f"{len(entries) - 2} of {len(entries)} planned runs are missing" in paper_tables.table(name, root).caption
         )
         (draw,) = figures.figures_named(root, name)
-        assert draw(root, tmp_path, style.COLUMN_WIDTH)
+        assert draw(root, tmp_path, widths.COLUMN_WIDTH)
 
 
 def test_tables_and_figures_never_import_torch():

@@ -13,6 +13,7 @@ import pytest
 from matplotlib.colors import to_rgb
 from scipy import stats
 
+from aldsgd.plots import style
 from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
 from experiments.cli.request import read_request
@@ -22,7 +23,6 @@ from experiments.report.rerun import rerun_table
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import is_variant
 from experiments.study.catalogue import BUNDLED
-from figures import style
 from tests.helpers.calling import SHORT, call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study

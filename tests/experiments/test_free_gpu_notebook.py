@@ -11,13 +11,13 @@ import nbclient
 import nbformat
 import pytest
 
+from aldsgd.logs import final_values
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.cli import notebook
 from experiments.cli.study_command import run_study
 from experiments.main_result import STUDY
-from experiments.report.paper.main_result import preregistered_rows
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import load_log, study_named
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.shared_results import finish
@@ -25,7 +25,7 @@ from tests.helpers.shared_results import finish
 ROOT = Path(__file__).resolve().parents[2]
 NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"
 SCRIPT = SimpleNamespace(
-    __name__="experiments.main_result", main=partial(run_study, load_study("main_result"), "The main result.")
+    __name__="experiments.main_result", main=partial(run_study, study_named("main_result"), "The main result.")
 )
 
 
@@ -57,8 +57,8 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
     _, _, shown = execute(session)
     seed = notebook.persistent_seed(folder)
     trained = {path: path.read_bytes() for path in folder.glob("runs/*")}
-    rows = preregistered_rows(notebook.results_of_seed(STUDY, "smoke", seed, folder))
-    baseline, al_dsgd, _ = (row.runs[seed].final["worst_accuracy"] for row in rows.values())
+    runs = final_values(notebook.results_of_seed(STUDY, "smoke", seed, folder))[:3]
+    baseline, al_dsgd, _ = runs["worst"]
     measured = next(line for line in shown.splitlines() if line.startswith("| AL-DSGD "))
     gain = float(measured.strip("| ").rpartition("|")[2].split()[0].replace("−", "-"))
     assert gain == pytest.approx(100 * (al_dsgd - baseline), abs=0.051)
@@ -66,7 +66,7 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
 
     # The session ends before the last run is finished. Only the drive survives.
     shutil.rmtree(session), session.mkdir()
-    lost = [path for path in trained if path.stem == [*rows.values()][-1].runs[seed].stem]
+    lost = [path for path in trained if runs["key"].iloc[-1] in path.stem]
     for path in (*lost, *folder.glob("experiments/*"), *folder.glob("*.zip")):
         path.unlink()
     execute(session)
@@ -78,8 +78,13 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
     project = tmp_path / "project"
     assert call(SCRIPT, "--preset", "smoke", "--results", project, "--quiet").code == 0
     assert call(pack, "--results", project, "--add", archive).code == 0
-    assert {tuple(row.runs) for row in STUDY.load(project, "smoke").rows} == {(0, 1, seed)}
+    assert set(seeds_by_method(project, "smoke")) == {(0, 1, seed)}
     assert "over 3 seeds" in " ".join(call(SCRIPT, "--preset", "smoke", "--results", project).out.split())
+
+
+def seeds_by_method(folder, preset):
+    methods = load_log("main_result", folder, preset).groupby(["comparison", "method"], sort=False)
+    return [tuple(rows["seed"].unique()) for _, rows in methods]
 
 
 def test_the_seed_is_random_and_survives_a_restart(tmp_path):
@@ -100,11 +105,10 @@ def test_an_unfinished_seed_adds_the_runs_that_it_has(tmp_path):
     record_main_runs(tmp_path / "ours", 0, 3)
     record_main_runs(tmp_path / "theirs", 4711, 2)
     pack.add(tmp_path / "ours", notebook.archive_seed(STUDY, "paper", 4711, tmp_path / "theirs"))
-    results = STUDY.load(tmp_path / "ours", "paper")
-    assert [[*row.runs] for row in results.rows[:3]] == [[0, 4711], [0, 4711], [0]]
-    assert 4711 not in [
-        seed for row in results.rows for seed in row.missing_seeds
-    ]  # nobody is asked to finish a stranger's seed
+    assert seeds_by_method(tmp_path / "ours", "paper") == [(0, 4711), (0, 4711), (0,)]
+    # Nobody is asked to finish a stranger's seed.
+    planned = {run.config.key for run in STUDY.planned_runs("paper")}
+    assert load_log("main_result", tmp_path / "ours", "paper")["missing_runs"].iloc[0] == len(planned) - 3
 
 
 def test_a_seed_on_other_data_never_reaches_the_table(tmp_path):

@@ -3,17 +3,16 @@
 import json
 
 import pytest
+from experiments.report.paper.effect import effect_table
 
 import paper_tables
 from experiments import ablation, main_result, sparsity
 from experiments.report.layouts import join_tables
-from experiments.report.paper.effect import effect_table
 from experiments.report.rerun import rerun_table
 from experiments.running.configuration import RunConfig
 from experiments.study.catalogue import paper_studies
 from experiments.study.sweep import make_sweep
-from figures.all import draw
-from figures.common import script
+from figures.all import main as figures_main
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -71,7 +70,7 @@ def test_the_figures_and_the_page_count_as_show_does(tmp_path, capsys):
     shown = run_study(sparsity, "--preset", "smoke", "--show", "--results", runs, "--out", out / "show").out
     assert f" {planned - 20} runs" in shown
     for name, options in (("figures", ["--only", "sparsity"]), ("page", ["--page"])):
-        assert script("all", draw, [*options, "--results", str(runs), "--out", str(out / name)]) == 0
+        assert figures_main([*options, "--results", str(runs), "--out", str(out / name)]) == 0
         assert f"Not recorded yet at preset smoke: {planned - 20} runs." in " ".join(capsys.readouterr().err.split())
     figures = "show/paper_sparsity_smoke", "figures/paper_sparsity.smoke", "page/paper_sparsity.smoke"
     captions = [f"{figure}.caption.{kind}" for figure in figures for kind in ("txt", "tex")]

@@ -9,12 +9,11 @@ import pytest
 
 import paper_tables
 import theory_report
-from aldsgd.plots import source_data
+from aldsgd.plots import source_data, style
 from aldsgd.support import atomic, outputs
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_beside, write_output
 from aldsgd.workers.saved_models import save_models
-from figures import style
 from figures.page.folder import replace_page
 from tests.helpers.calling import files
 

@@ -8,7 +8,7 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from aldsgd.plots import source_data
+from aldsgd.plots import source_data, style
 from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result, run
 from experiments.cli import output
@@ -18,7 +18,6 @@ from experiments.cli.study_command import make_parser
 from experiments.cli.sweep_options import accept_several
 from experiments.running.run_options import run_parser
 from experiments.study.changed import changed_experiments
-from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study

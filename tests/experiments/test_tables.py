@@ -22,7 +22,7 @@ from aldsgd.tables.layouts import to_csv, to_markdown
 from experiments.report.columns import Column, Line, base_algorithm, by_label, versus
 from experiments.report.runs import Experiment
 from figures import all as all_figures
-from figures.common import script
+from figures.all import main as figures_main
 from tests.helpers.recorded_tables import ROOT, learning_curves, network_row, record
 
 T4 = 2.7764451051977987  # the 97.5 % point of Student's t with 4 degrees of freedom
@@ -396,10 +396,7 @@ def test_a_bad_out_is_noticed_before_the_work(small, tmp_path, monkeypatch, caps
     monkeypatch.setattr(paper_tables, "render", lambda *_: pytest.fail("the work was begun"))
     results = ["--results", str(small)]
     assert paper_tables.main([*results, "--out", str(tmp_path / "file" / "table.md")]) == 2
-    assert (
-        script("all", lambda *_, **__: pytest.fail("the work was begun"), [*results, "--out", str(tmp_path / "file")])
-        == 2
-    )
+    assert figures_main([*results, "--out", str(tmp_path / "file")]) == 2
     assert capsys.readouterr().err.count("\n") == 2
 
 
@@ -413,7 +410,7 @@ def test_a_full_disk_keeps_what_was_there(small, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(Path, "write_bytes", full)
     arguments = ["--results", str(small), "--out"]
     assert paper_tables.main([*arguments, str(tmp_path / "table.md")]) == 2
-    assert script("all", all_figures.draw, [*arguments, str(tmp_path)]) == 2
+    assert figures_main([*arguments, str(tmp_path)]) == 2
     error = capsys.readouterr().err
     assert error.count("No space left") == error.count("\n") == 2
     assert {path.name for path in tmp_path.iterdir() if path.is_file()} - {".aldsgd-outputs"} == {"table.md"}

@@ -10,15 +10,15 @@ import pandas as pd
 import pytest
 
 from aldsgd import ConfigError
+from aldsgd.plots import style, widths
 from aldsgd.tables.curves import Summary
 from experiments.convergence import STUDY
 from experiments.report.external_logs import external_logs
 from experiments.report.worker_logs import describe_logs, final_table, read_csv_log
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
-from figures import style
 from figures.all import draw
-from figures.common import script
+from figures.all import main as figures_main
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.plotted import assert_shows
@@ -66,7 +66,7 @@ def table_of(*arguments):
 @pytest.mark.long
 def test_one_run_is_drawn_by_both_commands():
     write_run("mine", RUN, ACCURACIES)
-    assert script("all", draw, ["--results", "mine"]) == 0
+    assert figures_main(["--results", "mine"]) == 0
     assert len(table_of("--results", "mine", "--out", "out")) == 1
     for path in ("my_figures/runs.source.csv", "out/workers.source.csv"):
         assert np.allclose(pd.read_csv(path).query("panel == 'c'")["value"] / 100, ACCURACIES)
@@ -77,7 +77,7 @@ def test_changed_settings_are_named_and_continue_in_further_files():
     for lr in (0.1, 0.2, 0.3):
         for seed in (0, 1):
             write_run("mine", RUN.but(lr=lr, seed=seed), [value + seed / 10 for value in ACCURACIES])
-    draw(Path("mine"), Path("out"), style.COLUMN_WIDTH)
+    draw(Path("mine"), Path("out"), widths.COLUMN_WIDTH)
     rows = pd.concat(map(pd.read_csv, ["out/runs.source.csv", "out/runs_2.source.csv"]))
     assert set(rows["method"]) == {f"D-PSGD, lr {lr}" for lr in (0.1, 0.2, 0.3)}
 

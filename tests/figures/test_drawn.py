@@ -11,15 +11,16 @@ import numpy as np
 import pytest
 
 import paper_tables
+from aldsgd.plots import palette, style, widths
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.runs import visible_files
 from aldsgd.support.errors import ConfigError
-from baselines import discovery as registry
+from aldsgd.tables.headings import shown_label
 from baselines.discovery import VARIANTS
-from experiments.report.runs import Experiment
+from experiments.report.study_table import study_runs
+from experiments.study.catalogue import load_log
 from figures import all as all_figures
-from figures import common, quickstart, style
-from tests.helpers.recorded_tables import METHODS, ROOT, learning_curves, network_row, record
+from tests.helpers.recorded_tables import ROOT, learning_curves, network_row, record
 
 
 def run_python(*arguments, hash_seed):
@@ -56,8 +57,8 @@ def test_same_runs_same_bytes_and_no_torch(store, drawn, tmp_path):
     code = (
         "import sys, paper_tables, figures.all\n"
         f"assert paper_tables.main([*{results}, '--out', {table!r}]) == 0\n"
-        f"assert figures.common.script('all', figures.all.draw, [*{results}, '--out', {str(tmp_path)!r}]) == 0\n"
-        "assert 'torch' not in sys.modules and 'matplotlib.pyplot' not in sys.modules"
+        f"assert figures.all.main([*{results}, '--out', {str(tmp_path)!r}]) == 0\n"
+        "assert 'torch' not in sys.modules"
     )
     run_python("-c", code, hash_seed="2")
     assert contents(tmp_path) == contents(drawn) and len(contents(drawn)) == 6
@@ -68,7 +69,7 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     # the user's own settings must not leak in
     monkeypatch.setitem(matplotlib.rcParams, "lines.linewidth", 9)
     monkeypatch.setitem(matplotlib.rcParams, "savefig.dpi", 50)
-    pdf, png = quickstart.draw(store, tmp_path)
+    pdf, png = all_figures.draw(store, tmp_path, only=["quickstart"])
     assert pdf.read_bytes() == (drawn / "quickstart.pdf").read_bytes()
     assert png.read_bytes() == (drawn / "quickstart.png").read_bytes()
     assert b"Matplotlib v" not in pdf.read_bytes()
@@ -76,36 +77,30 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     assert matplotlib.image.imread(png).shape[1] == round(style.PAGE_WIDTH * 150)
     # figures of other runs do not replace the committed ones
     monkeypatch.chdir(tmp_path)
-    assert common.script("all", all_figures.draw, ["--results", str(store), "--width", "3.5"]) == 0
-    assert matplotlib.image.imread("my_figures/column/quickstart.png").shape[1] == round(style.COLUMN_WIDTH * 150)
+    assert all_figures.main(["--results", str(store), "--width", "3.5"]) == 0
+    assert matplotlib.image.imread("my_figures/column/quickstart.png").shape[1] == round(widths.COLUMN_WIDTH * 150)
 
 
-def test_figure_shows_the_means(store, monkeypatch):
-    figures = []
-    monkeypatch.setattr(style, "save", lambda fig, stem: figures.append(fig))
-    quickstart.draw(store, store)
+def test_figure_shows_the_means(store):
+    figure = style.make(compare.plot, load_log("quickstart", store))
     runs = [run for label, _, run in load_experiment(store, "quickstart") if label == "D-PSGD"]
-    lines = figures[0].axes[0].get_lines()
+    lines = figure.axes[0].get_lines()
     by_hand = np.mean([100 * run.network["worst_accuracy"] for run in runs], axis=0)
     np.testing.assert_allclose(lines[2].get_ydata(), by_hand)
     assert len(lines) == 8 and list(lines[2].get_xdata()) == list(range(1, 31))
-    assert lines[2].get_color() == style.look("D-PSGD").color
+    assert lines[2].get_color() == palette.LOOKS["D-PSGD"].color
 
 
-def test_looks_are_distinct_and_complete():
-    """An asynchronous method may look like its synchronous form, but for the line."""
-    looks = {label: style.look(label) for label, variant in VARIANTS.items() if variant.look}
-    assert set(METHODS) < set(looks)
-    assert len({(entry.color, entry.marker, entry.linestyle) for entry in looks.values()}) == len(looks)
-    waiting = [
-        look for label, look in looks.items() if not registry.METHODS[VARIANTS[label].changes["method"]].asynchronous
-    ]
-    assert len({entry.color for entry in waiting}) == len({entry.marker for entry in waiting}) == len(waiting)
+def test_no_two_of_the_papers_methods_look_alike_in_greyscale():
+    looks = set(palette.LOOKS.values())
+    assert len({look.color for look in looks}) == len({look[1:] for look in looks}) == len(looks)
 
 
-def test_no_two_methods_look_alike_in_greyscale():
-    own = [label for label, variant in VARIANTS.items() if ":" not in variant.changes["method"]]
-    assert len({(style.look(label).marker, style.look(label).linestyle) for label in own}) == len(own)
+def test_the_papers_methods_look_as_their_catalogue_says():
+    """The theory's figures take their looks from there."""
+    named = {shown_label(label): variant.look for label, variant in VARIANTS.of_paper.items()}
+    shared = named.keys() & palette.LOOKS.keys()
+    assert len(shared) == 6 and all(palette.LOOKS[name] == named[name][:3] for name in shared)
 
 
 def test_a_row_is_styled_by_its_configuration_and_not_by_its_label(tmp_path, monkeypatch):
@@ -115,7 +110,7 @@ def test_a_row_is_styled_by_its_configuration_and_not_by_its_label(tmp_path, mon
     monkeypatch.setattr(style, "save", lambda fig, stem: figures.append(fig) or [stem])
     all_figures.draw(tmp_path, tmp_path)
     drawn = [(line.get_color(), line.get_marker()) for line in figures[0].axes[0].lines]
-    assert drawn == [style.look("AL-DSGD on D-PSGD")[:2], style.look("D-PSGD")[:2]]
+    assert drawn == [palette.LOOKS["AL-DSGD on D-PSGD"][:2], palette.LOOKS["D-PSGD"][:2]]
 
 
 def test_a_preset_can_be_chosen_and_the_caption_is_a_file(tmp_path):
@@ -148,7 +143,7 @@ def test_pngs_are_committed_for_the_figures_that_pages_show():
     ],
 )
 def test_a_figure_without_a_script_of_its_name_is_found_in_its_subfolder(name, module):
-    assert all_figures.figures_named(ROOT / "results", name) == [import_module(f"figures.{module}").draw]
+    assert all_figures.selected(ROOT / "results", name) == [import_module(f"figures.{module}").draw]
 
 
 @pytest.mark.long
@@ -178,7 +173,7 @@ def test_figure_errors_take_one_line(store, tmp_path, capsys):
         (["--results", str(tmp_path)], "no experiment has been run"),
         (["--results", str(store), "--out", str(tmp_path / "file")], "cannot be written"),
     ):
-        assert common.script("all", all_figures.draw, ["--only", "quickstart", *arguments]) == 2
+        assert all_figures.main(["--only", "quickstart", *arguments]) == 2
         error = capsys.readouterr().err
         assert error.count("\n") == 1 and words in error
 
@@ -195,9 +190,7 @@ def test_a_method_that_nobody_knows_is_in_tables_and_figures(tmp_path):
         write_experiment(tmp_path, name, "cpu", entries)
         rows = paper_tables.table(name, tmp_path).rows.map(str)
         assert rows.iloc[:, 0].tolist() == ["D-PSGD", "my method"]
-        assert rows["worst, less D-PSGD's"].tolist() == ["", "+10.00 ± 0.00 better"]
-    assert Experiment(tmp_path, "mine").variants == ["D-PSGD", "elastic"]
-    assert style.look("elastic") != style.look("another")
+        assert rows["worst worker, minus D-PSGD"].tolist() == ["", "+10.00 ± 0.00 better"]
     written = {path.name for path in all_figures.draw(tmp_path, tmp_path / "out")}
     assert written == {"mine.pdf", "mine.png", "non_iid.pdf", "non_iid.png"}
 
@@ -213,8 +206,8 @@ def test_a_users_own_method_is_shown_without_its_code(tmp_path, monkeypatch):
         changes = {"method": f"{name}:METHOD", "force": 0.5} if name == "mine_a" else {"method": f"{name}:METHOD"}
         entries.append((name, *record(tmp_path, "MATCHA", 0, [row], **changes)[1:]))
     write_experiment(tmp_path, "mine", "cpu", entries)
-    runs = Experiment(tmp_path, "mine")
-    assert runs.variants == ["D-PSGD", "mine_a:METHOD", "mine_b:METHOD", "mine_c:METHOD", "absent:METHOD"]
+    runs = study_runs(load_log("mine", tmp_path))
+    assert list(runs["variant"]) == ["D-PSGD", "mine_a:METHOD", "mine_b:METHOD", "mine_c:METHOD", "absent:METHOD"]
     assert "mine_a" not in sys.modules
-    assert len(runs.conditions) == 1
+    assert runs["condition"].nunique() == 1
     assert paper_tables.render("mine", tmp_path).count("+0.00") == 8

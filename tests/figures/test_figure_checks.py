@@ -12,12 +12,12 @@ import pytest
 from matplotlib.collections import LineCollection
 from matplotlib.text import Annotation
 
-from aldsgd.plots.looks import look
+from aldsgd.plots import palette, style, widths
 from aldsgd.records.listings import write_experiment
-from baselines.discovery import VARIANTS
-from figures import compare, style
+from baselines.discovery import VARIANTS, look
+from experiments.report.selections import log_of
+from figures import compare
 from figures.all import SEARCHES, draw, wanted_figures
-from figures.paper.common import CONTROL_COLOR
 from figures.theory import common as theory_common
 from tests.helpers.recorded_tables import network_row, record
 from tests.helpers.stored_runs import select
@@ -28,7 +28,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {
-    *product(("final_accuracy", "group_size"), ("test accuracy (%)",)),
+    *product(("final_accuracy_extended", "group_size"), ("test accuracy (%)",)),
 }
 
 
@@ -61,10 +61,10 @@ def drawn() -> dict:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(style, "save", kept)
         pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
-        for width in style.WIDTHS:
-            for function in wanted_figures(RESULTS, None, paper=width == style.COLUMN_WIDTH):
+        for width in widths.WIDTHS:
+            for function in wanted_figures(RESULTS, None, paper=width == widths.COLUMN_WIDTH):
                 function(RESULTS, Path(), width)
-            compare.draw_comparison(pair, Path(), width=width)
+            style.draw(compare.plot, log_of(pair), Path("compare"), width)
     assert len(found) >= 26 + 6
     return found
 
@@ -121,9 +121,9 @@ def test_a_users_names_are_no_formulas(tmp_path):
     changes = {"dataset": "text:$x^{2$", "model": "my:$\\m$", "lr": 0.1, "message_loss": 0.1, "split": "iid"}
     changes |= {"dirichlet_alpha": 0.5, "graph": "file:$g_$"}
     _, *run = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 0.0, 0.0)], **changes)
-    for name in ("final_accuracy", "heterogeneous", "leaders", "mine", "non_iid", "own_rates", "quickstart"):
+    for name in ("final_accuracy_extended", "heterogeneous", "leaders", "mine", "non_iid", "own_rates", "quickstart"):
         write_experiment(tmp_path, name, "cpu", [("$odd^{label$", *run)], {"$odd^{label$": "$c^{$"})
-        assert len(draw(tmp_path, tmp_path, style.COLUMN_WIDTH, only=[name])) == 2
+        assert len(draw(tmp_path, tmp_path, widths.COLUMN_WIDTH, only=[name])) == 2
 
 
 def test_no_text_is_small(drawn):
@@ -223,19 +223,15 @@ def beyond(points, box) -> bool:
 
 
 def test_a_method_has_its_colour_everywhere(drawn):
-    known = {label: matplotlib.colors.to_hex(look(label).color) for label in VARIANTS}
-    known["authors' D-PSGD"] = known["D-PSGD (released schedule)"]
-    known["AL-DSGD on authors' D-PSGD"] = known["AL-DSGD on released schedule"]
-    for width in style.WIDTHS:
-        with style.sheet(width):
-            known |= {style.brief(label): color for label, color in known.items()}
+    known = {label: matplotlib.colors.to_hex(look(label).color) for label, each in VARIANTS.items() if each.look}
+    known |= {name: matplotlib.colors.to_hex(own.color) for name, own in palette.LOOKS.items()}
     counted = 0
     for key, fig in drawn.items():
         for legend in [legend for part in (fig, *fig.subfigs) for legend in part.legends]:
             for handle, text in zip(legend.legend_handles, legend.get_texts(), strict=True):
                 label = text.get_text().partition(" (")[0] if key[0].startswith(("theory", "main")) else text.get_text()
                 if text.get_text() == "authors' D-PSGD (control)":
-                    assert handle.get_color() == CONTROL_COLOR, key
+                    assert handle.get_color() == palette.LOOKS[text.get_text()].color, key
                 elif label in known and handle.get_color() != "0.3":  # grey: a style of lines, whatever their colour
                     counted += 1
                     assert matplotlib.colors.to_hex(handle.get_color()) == known[label], key

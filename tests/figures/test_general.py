@@ -4,8 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from aldsgd.plots import style
 from experiments.study.catalogue import study_named
-from figures import general, style
+from figures import general
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 

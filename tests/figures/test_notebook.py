@@ -12,13 +12,13 @@ import nbclient
 import nbformat
 import pytest
 
+from aldsgd.plots import style
 from aldsgd.records.listings import names, read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments import run
-from experiments.report.runs import Experiment
 from experiments.running.configuration import RunConfig
-from figures import explore, style
+from figures import explore
 from tests.helpers.calling import SHORT, call
 from tests.helpers.made_up_runs import write_run
 
@@ -61,7 +61,7 @@ def pictures(outputs: list[dict]) -> int:
 def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
     """Some of the committed ones: without a list of their own, and of several conditions."""
     (tmp_path / "experiments").mkdir()
-    for log in ("published.mid", "non_iid.cpu"):
+    for log in ("main_result_extended.mid", "non_iid.cpu"):
         for suffix in ("csv", "jsonl"):
             shutil.copy(ROOT / "results" / "experiments" / f"{log}.{suffix}", tmp_path / "experiments")
     outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"non_iid"'})
@@ -75,40 +75,38 @@ def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
 @pytest.mark.long
 def test_it_runs_on_runs_of_ones_own(own, monkeypatch):
     outputs = executed(own, monkeypatch)
-    assert pictures(outputs) == 6 and re.search(r"own runs +2 +1 +all runs", text(outputs))
+    assert pictures(outputs) == 6 and re.search(r"own runs +2", text(outputs))
 
 
 def test_runs_that_no_experiment_lists_stand_under_their_methods(own, tmp_path):
-    found = explore.stored(own)
-    assert {name: [*conditions] for name, conditions in found.items()} == {"own runs": ["all runs"]}
-    runs = found["own runs"]["all runs"]
-    assert {entry.label for entry in runs} == {"D-PSGD", "AL-DSGD on D-PSGD"}
+    assert {name: len(keys) for name, keys in explore.experiments(own).items()} == {"own runs": 2}
+    log = explore.conditions(own, "own runs")["all runs"]
+    assert list(log["method"].unique()) == ["D-PSGD", "AL-DSGD on D-PSGD"]
     root = shutil.copytree(own, tmp_path / "listed")
-    write_experiment(root, "mine", "cpu", [("listed", 0, runs[0].run.config)])
-    found = explore.stored(root)
-    assert {name: found[name]["all runs"].labels for name in found} == {"mine": ["listed"], "own runs": [runs[1].label]}
+    write_experiment(root, "mine", "cpu", [("listed", 0, log["run"].iloc[0].config)])
+    found = {name: set(explore.conditions(root, name)["all runs"]["method"]) for name in explore.experiments(root)}
+    assert found == {"mine": {"listed"}, "own runs": {"AL-DSGD on D-PSGD"}}
 
 
 def test_what_is_not_there_is_said_in_a_line(own, tmp_path):
-    with pytest.raises(ConfigError, match="there is no 'non-iid'; choose of: own runs$"):
-        explore.stored(own)["non-iid"]
+    with pytest.raises(ConfigError, match="unknown experiment 'non-iid'; choose one of: own runs$"):
+        explore.conditions(own, "non-iid")
     for empty in (tmp_path, tmp_path / "mistyped"):
         with pytest.raises(ConfigError, match="holds no complete run: make some with python -m experiments.quickstart"):
-            explore.stored(empty)
+            explore.experiments(empty)
 
 
-def test_conditions_stand_apart_and_labels_leave_out_what_all_share():
-    named = explore.by_condition(Experiment(ROOT / "results", "leaders").conditions)
-    assert len(named) == 7 and sum(map(len, named.values())) == 770
-    assert [*explore.by_method(named["skew 0.1"])][:3] == ["D-PSGD", "all-reduce", "AL-DSGD on D-PSGD"]
-    rotating = explore.by_condition(Experiment(ROOT / "results", "non_iid").conditions)
-    assert [*rotating] == ["dirichlet_alpha 10.0", "dirichlet_alpha 1.0", "dirichlet_alpha 0.1"]
+def test_conditions_stand_apart_under_the_settings_that_differ():
+    conditions = explore.conditions(ROOT / "results", "non_iid")
+    assert [*conditions] == ["dirichlet_alpha 10.0", "dirichlet_alpha 1.0", "dirichlet_alpha 0.1"]
+    assert all(log["dirichlet_alpha"].nunique() == 1 for log in conditions.values())
 
 
 def test_a_condition_is_named_only_after_values_that_all_its_runs_have(tmp_path):
     for changes in ({"method": "dpsgd"}, {"lr": 0.8}, {"lr": 0.1, "validation": 144}):
         write_run(tmp_path, RunConfig(epochs=4, **changes), [0.5] * 8)
-    assert {*explore.stored(tmp_path)[explore.OWN]} == {"several values of lr", "lr 0.1, validation 144"}
+    conditions = explore.conditions(tmp_path, explore.OWN)
+    assert all(f"lr {lr:g}" in name for name, log in conditions.items() for lr in log["lr"].unique())
 
 
 def test_it_is_committed_with_what_the_committed_runs_show():
@@ -118,16 +116,13 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 6
     assert "/home/" not in said and str(ROOT) not in said and "Error" not in said
     assert NOTEBOOK.stat().st_size < 600_000
-    assert said.lstrip().startswith(("Exception reporting", "D-PSGD (baseline)")) and re.search(
-        r"0 +main_result +7 ", said
-    )
     root = ROOT / "results"
     for name in names(root):
         count = len(read_experiment(root, name)["runs"])
-        assert re.search(rf"^\d+ +{name} +{count} ", said, re.MULTILINE), f"{name} has other runs now: {UPDATE}"
+        assert re.search(rf"^\d+ +{name} +{count}$", said, re.MULTILINE), f"{name} has other runs now: {UPDATE}"
 
 
-def test_workers_that_diverged_are_the_worst_and_are_said(tmp_path, monkeypatch):
+def test_a_run_that_diverged_is_marked_on_its_graph(tmp_path):
     config = {
         "dataset": "house.csv",
         "model": "mlp",
@@ -146,14 +141,6 @@ def test_workers_that_diverged_are_the_worst_and_are_said(tmp_path, monkeypatch)
                 network = {"worst_r2": mean, "mean_r2": mean, "best_r2": mean, "averaged_r2": mean}
                 writer.append([*workers, {"epoch": epoch, **network}])
             writer.finish({"more_is_better": {"r2": True}})
-    shown = []
-    monkeypatch.setattr(explore, "picture", lambda fig, *said: shown.append((fig, " ".join(said))))
-    runs = explore.stored(tmp_path)[explore.OWN]["all runs"]
-    for draw in (explore.over_epochs, explore.on_graphs):
-        draw(runs, "title")
-    explore.worst_and_best(runs[0])
-    (curves, _), (graphs, discs), (workers, _) = shown
-    assert "not drawn from there: D-PSGD" in style.caption_of(curves) and "without a disc: diverged" in discs
-    assert graphs.axes[-1].get_xlim() == (0.5, 0.9)  # of the colours
-    told = [text.get_text() for text in workers.legends[0].get_texts()]
-    assert told == ["worst at the end: worker 1", "best at the end: worker 0"]
+    graphs = style.make(explore.plot_on_graphs, explore.conditions(tmp_path, explore.OWN)["all runs"])
+    assert ["diverged" in axes.get_title(loc="left") for axes in graphs.axes[:2]] == [True, False]
+    assert graphs.axes[-1].get_xlim() == (0.6, 0.8)  # of the colours

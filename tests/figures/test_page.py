@@ -20,8 +20,7 @@ from aldsgd.theory.setting import Setting
 from experiments import ablation, convergence, main_result
 from experiments.running.configuration import RunConfig
 from experiments.study.stored_trials import RecordedConfig
-from figures.all import draw
-from figures.common import script
+from figures.all import main as figures_main
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS, run_study
@@ -45,7 +44,7 @@ def browser():
 @pytest.fixture(scope="module")
 def ours(tmp_path_factory):
     folder = tmp_path_factory.mktemp("page")
-    assert script("all", draw, ["--page", "--out", str(folder)]) == 0
+    assert figures_main(["--page", "--out", str(folder)]) == 0
     return folder
 
 
@@ -281,7 +280,7 @@ def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_pa
         write_run(mine, config, [0.375] * 8)
     entries = [(name, 0, config.record()) for name, config in zip(AWKWARD_NAMES, configs, strict=False)]
     write_experiment(mine, "names #1", "cpu", entries)
-    assert script("all", draw, ["--page", "--results", str(mine), "--out", str(out)]) == 0
+    assert figures_main(["--page", "--results", str(mine), "--out", str(out)]) == 0
 
     page = open_page(out)
     assert page.inner_text("h1") == f"Results in {mine.name}"
@@ -300,10 +299,10 @@ def test_a_page_replaces_the_earlier_one_and_prints_64_workers_without_a_path(tm
     write_run(first, config := RunConfig(method="dpsgd", epochs=4), [0.5] * 8)
     write_experiment(first, "secret", "cpu", [("mine", 0, config.record())])
     write_run(second, RunConfig(method="dpsgd", epochs=4, workers=64, graph="ring"), [0.75] * 63 + [0.25])
-    assert script("all", draw, ["--page", "--results", str(first)]) == 0
+    assert figures_main(["--page", "--results", str(first)]) == 0
     for name in ("notes.txt", "page/secret.tex"):
         (out / name).write_text("mine")
-    assert script("all", draw, ["--page", "--results", str(second)]) == 0
+    assert figures_main(["--page", "--results", str(second)]) == 0
 
     assert [path.relative_to(out).as_posix() for path in out.rglob("secret*")] == ["page/secret.tex"]
     assert (out / "notes.txt").exists() and not Path("my_figures/paper").exists()
@@ -316,7 +315,7 @@ def test_a_page_replaces_the_earlier_one_and_prints_64_workers_without_a_path(tm
 
 
 def test_a_folder_without_runs_gives_one_line(tmp_path, capsys):
-    assert script("all", draw, ["--page", "--results", str(tmp_path), "--out", str(tmp_path / "out")]) == 2
+    assert figures_main(["--page", "--results", str(tmp_path), "--out", str(tmp_path / "out")]) == 2
     assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "out/index.html").exists()
 
 
@@ -333,7 +332,7 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
         ended = run_study(convergence, "--preset", "smoke", "--seeds", 0, "--results", "mine", "--jobs", 1, *options)
         assert ended.code == 0, ended.err
     (tmp_path / "mine/changed_settings/damaged.json").write_text("[")
-    assert script("all", draw, ["--page", "--results", "mine"]) == 0
+    assert figures_main(["--page", "--results", "mine"]) == 0
     assert "damaged.json is left out" in capsys.readouterr().err
 
     page = open_page(tmp_path / "my_figures/mine")
@@ -354,7 +353,7 @@ def test_the_page_of_a_variant_has_no_experiment_that_was_never_started(tmp_path
     (tmp_path / "paged_soft.py").write_text("from aldsgd import ALDSGD\n\n\nclass Soft(ALDSGD):\n    pass\n")
     options = "--preset", "smoke", "--methods", "paged_soft:Soft", "--seeds", 0, "--jobs", 1
     assert run_study(main_result, *options, "--results", "users/alice/mine").code == 0
-    assert script("all", draw, ["--page", "--results", "users/alice/mine"]) == 0
+    assert figures_main(["--page", "--results", "users/alice/mine"]) == 0
 
     page = open_page(tmp_path / "my_figures/mine")
     assert page.locator("section h2").all_inner_texts() == ["1. main_result with --methods paged_soft:Soft"]
@@ -382,7 +381,7 @@ def test_a_users_page_has_placeholders_for_the_folders_of_their_files(is_absolut
         write_run(private / "mine", RecordedConfig(record), [0.5] * 8)
     write_experiment(private / "mine", "own_list", "cpu", [("mine", 0, old[0])])
 
-    assert script("all", draw, ["--page", "--results", str(private / "mine"), "--out", str(tmp_path / "out")]) == 0
+    assert figures_main(["--page", "--results", str(private / "mine"), "--out", str(tmp_path / "out")]) == 0
     files = {path: path.name.encode() + path.read_bytes() for path in (tmp_path / "out").rglob("*") if path.is_file()}
     assert b"sales.csv" in files[tmp_path / "out" / "index.html"]
     assert {

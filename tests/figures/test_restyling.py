@@ -5,23 +5,21 @@ from itertools import combinations, product
 from pathlib import Path
 
 import matplotlib.image
+import pandas as pd
 import pytest
 from matplotlib.colors import to_rgb
 from matplotlib.text import Text
 
 from aldsgd import ConfigError
-from aldsgd.plots import sheets
+from aldsgd.plots import palette, sheets, style
 from aldsgd.plots.style_files import read_style
-from baselines.discovery import SPARE
 from experiments import communication, convergence
-from figures import style
 from figures.all import draw
-from figures.common import script
+from figures.all import main as figures_main
 from tests.helpers.studies import PAPER_OUTPUTS, run_study
 
 ROOT = Path(__file__).parents[2]
-PAPER_METHODS = ["D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA"]
-PAPER_METHODS += ["D-PSGD (released schedule)", "AL-DSGD on released schedule"]
+PAPER_METHODS = [name for name in palette.LOOKS if "(" not in name]
 
 
 @pytest.mark.long
@@ -50,7 +48,7 @@ def test_every_text_has_the_font_and_the_size_of_the_style(name, tmp_path, monke
 def test_a_restyled_figure_does_not_replace_a_committed_one(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "results").symlink_to(ROOT / "results")
-    assert script("all", draw, ["--only", "communication.paper", "--width", "5.5"]) == 0
+    assert figures_main(["--only", "communication.paper", "--width", "5.5"]) == 0
     assert matplotlib.image.imread("my_figures/paper_communication.paper.png").shape[1] == 5.5 * 150
     assert not Path("figures").exists()
 
@@ -59,7 +57,7 @@ def test_a_restyled_figure_does_not_replace_a_committed_one(tmp_path, monkeypatc
 def test_the_slide_in_the_docs_is_what_its_command_draws(tmp_path):
     options = "--preset", "paper", "--show", "--style", ROOT / "figures/slides.mplstyle", "--out", tmp_path
     assert run_study(communication, *options).code == 0
-    drawn = matplotlib.image.imread(tmp_path / "paper_communication_paper.png")
+    drawn = matplotlib.image.imread(tmp_path / "paper_communication.paper.png")
     shown = matplotlib.image.imread(ROOT / "docs/slide.png")
     assert drawn.shape == shown.shape and (abs(drawn - shown) > 0.5).any(axis=2).mean() < 2e-3
     assert drawn.shape[1] / drawn.shape[0] >= 16 / 9
@@ -69,7 +67,7 @@ def test_the_slide_in_the_docs_is_what_its_command_draws(tmp_path):
 def test_the_convergence_figure_fits_a_slide(tmp_path):
     options = "--preset", "cpu", "--show", "--style", ROOT / "figures/slides.mplstyle", "--out", tmp_path
     assert run_study(convergence, *options).code == 0
-    assert matplotlib.image.imread(tmp_path / "paper_convergence_cpu.png").shape[0] == 7.5 * 80
+    assert matplotlib.image.imread(tmp_path / "paper_convergence.cpu.png").shape[0] == 7.5 * 80
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -104,11 +102,14 @@ def distance(one, other):
 
 
 def test_the_spare_colours_are_far_from_the_papers_methods():
-    colours = [style.look(method).color for method in PAPER_METHODS]
-    assert min(distance(*pair) for pair in [*product(SPARE, colours), *combinations(SPARE, 2)]) >= LEAST_DISTANCE
+    colours = [palette.LOOKS[method].color for method in PAPER_METHODS]
+    assert (
+        min(distance(*pair) for pair in [*product(palette.SPARE, colours), *combinations(palette.SPARE, 2)])
+        >= LEAST_DISTANCE
+    )
 
 
 def test_several_added_methods_get_colours_far_from_each_other():
-    looks = style.looks([*PAPER_METHODS, *(f"method {number}" for number in range(8))])
+    looks = palette.looks(pd.DataFrame({"method": [*PAPER_METHODS, *(f"method {number}" for number in range(8))]}))
     own = [look.color for name, look in looks.items() if name.startswith("method")]
     assert min(distance(*pair) for pair in combinations(own, 2)) >= LEAST_DISTANCE

@@ -20,6 +20,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 
 import paper_tables
 import theory_report
+from aldsgd.plots import style
 from aldsgd.records import keys
 from aldsgd.records import writer as writing
 from aldsgd.records.store import RunStore
@@ -33,7 +34,6 @@ from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from experiments.shared import theory_common
 from experiments.theory import lsgd as theory_lsgd
-from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.faulty_disk import failing
 

@@ -241,7 +241,7 @@ import aldsgd
 assert importlib.util.find_spec("tables") is None
 from baselines.dpsgd import DPSGD
 from experiments.running.configuration import RunConfig
-from figures.style import Look
+from figures.common import figure
 assert DPSGD is aldsgd.DPSGD is pickle.loads(b"cbaselines.dpsgd\\nDPSGD\\n.")
 assert DPSGD is type(RunConfig(method="dpsgd").algorithm(1))
 assert sys.path == before
