@@ -24,6 +24,7 @@ DPSGD, RELEASED, CONTROL = "D-PSGD", "D-PSGD (released schedule)", "D-PSGD, thre
 ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
 #: A gain in points that says "better" or "worse" if its interval allows that.
 JUDGED_GAIN = replace(GAIN, better="higher")
+PERCENT = Column(100, digits=2, interval=True, unit="test accuracy (%)")
 
 
 def evaluations(log: pd.DataFrame) -> pd.DataFrame:
@@ -74,10 +75,11 @@ def has_diverged(interval: Interval | None) -> bool:
     return interval is not None and math.isnan(interval.mean)
 
 
-def cell_of(interval: Interval | None, column: Column = GAIN, unit: str = "") -> Estimate:
+def cell_of(interval: Interval | None, column: Column = GAIN, unit: str = "", missing: str = "-") -> Estimate:
     value = scaled(interval, column.scale)
-    text = "-" if value is None else "diverged" if has_diverged(value) else f"{column.write(value)} {unit}".rstrip()
-    return column.cell(value, text)
+    if value is None:
+        return column.cell(None, missing)
+    return column.cell(value, "diverged" if has_diverged(value) else f"{column.write(value)} {unit}".rstrip())
 
 
 def describe_briefly(points: pd.DataFrame) -> str:

@@ -4,8 +4,9 @@ In the printed order, the pull precedes the averaging, as summaries of the paper
 and an MLP. There is no preset mid.
 """
 
-from experiments.report.columns import beside_dpsgd
-from experiments.shared.scales import MID_SEEDS, SMALL, Entry, method
+from experiments.report.study_table import beside_dpsgd
+from experiments.settings import MID_SEEDS
+from experiments.shared.scales import SMALL, Entry, method
 from experiments.shared.setups.paper import PARTS
 
 SEEDS = {preset: seeds for preset, seeds in MID_SEEDS.items() if preset != "mid"}

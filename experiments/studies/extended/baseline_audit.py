@@ -5,10 +5,12 @@ docs/preregistration.md says what we expected.
 
 from itertools import product
 
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
-from experiments.report.columns import LESS_RELEASED, MEGABYTES, Column, Line, beside_dpsgd, versus
-from experiments.report.runs import RELEASED
-from experiments.shared.scales import CIFAR10, MID, MID_SEEDS, Entry, method
+from aldsgd.tables.paired import Measure
+from experiments.report.study_table import MEGABYTES, MINUS_AUTHORS, RELEASED, beside_dpsgd, of_run, versus
+from experiments.settings import CIFAR10, MID, MID_SEEDS
+from experiments.shared.scales import Entry, method
 from experiments.shared.setups.paper import islands
 
 SEEDS = MID_SEEDS
@@ -35,18 +37,18 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-def groups(line: Line) -> str:
+def groups(run: Run) -> str:
     """Name the sets of workers that never exchange with each other."""
-    found = islands(line.row.record)
+    found = islands(run.config)
     return " ".join(f"{{{','.join(map(str, group))}}}" for group in found) if len(found) > 1 else "all connected"
 
 
 table = beside_dpsgd(
-    *LESS_RELEASED,
+    *MINUS_AUTHORS,
     # An isolated worker is the worst one with and without leaders, so only the mean shows what leaders change.
-    Column.less("mean, less released schedule's", versus(family=RELEASED), "mean"),
+    Measure("mean worker, minus the authors' schedule", "mean", versus(family=RELEASED)),
     MEGABYTES,
-    Column("groups", groups),
+    Measure("groups", of_run(groups), form="{}"),
     note="Groups: sets of workers that the schedule disconnects from each other. MB sent: 10⁶ bytes sent by all "
     "workers together in the whole run.",
 )

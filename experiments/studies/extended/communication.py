@@ -5,17 +5,19 @@ ring and a run with the printed order (pull first, then averaging, as summaries 
 that order needs two exchanges per step.
 """
 
-from collections.abc import Callable
-
-import numpy as np
+import pandas as pd
 
 from aldsgd.graphs.links import Link
-from aldsgd.records.runs import Run
-from aldsgd.tables.cells import Cell, number
-from experiments.report.columns import Column, Line, by_label
-from experiments.report.links import first_reached, model_bytes, seconds_on, target_of
+from aldsgd.logs import RUN
+from aldsgd.tables.cells import Table
+from aldsgd.tables.means import Column
+from aldsgd.tables.paired import Measure
+from experiments.report.evaluations import evaluations
+from experiments.report.paper.equal_rates import dpsgd_target
+from experiments.report.study_table import by_label
+from experiments.settings import CIFAR10, MID, MID_SEEDS
 from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import CIFAR10, EVERY, MAIN, MID, MID_SEEDS, TWICE, Entry, method, twice
+from experiments.shared.scales import EVERY, MAIN, TWICE, Entry, method, twice
 
 SEEDS = MID_SEEDS
 COMPARED = [label for label in EVERY if label not in ("no exchange", "AL-DSGD on released schedule")]
@@ -38,50 +40,57 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def reached(line: Line) -> list[tuple[Run, int]]:
-    """Return the runs that reach the target, each with the index of the first evaluation at which it does."""
-    target = target_of(line.results, line.row)
-    return [(run, index) for run in line.row.runs.values() if (index := first_reached(run, target)) is not None]
+def model_bytes(runs: pd.DataFrame) -> pd.Series:
+    parameters = runs["run"].map(lambda run: run.meta.get("extra", {}).get("parameters")).astype(float)
+    return parameters * (4 + 4 * runs["precision"].eq("float64"))
 
 
-def until_target(title: str, spent: Callable[[Run], np.ndarray], name: str = "") -> Column:
-    """Return the column of what a run spends until it reaches the target. ``spent`` has a value per evaluation."""
+def seconds_on(points: pd.DataFrame, link: Link) -> pd.Series:
+    """Return the modelled time on another link, from the recorded one.
 
-    def cell(line: Line) -> Cell:
-        values = [spent(run)[index] for run, index in reached(line)]
-        return Cell(float(np.mean(values)) if len(values) == len(line.row.runs) else None, number, missing="-")
-
-    return Column(title, cell, name=name)
-
-
-def seconds_until_target(gigabits: float, microseconds: float) -> Column:
-    link = Link(microseconds / 1e6, gigabits * 1e9 / 8)
-    return until_target(f"s at {gigabits} Gb/s, {microseconds} us", lambda run: seconds_on(run, link))
-
-
-def models_per_step(run: Run) -> float:
-    return run.final["logical_bytes"] / run.final["step"] / model_bytes(run)
+    This is exact if all messages of a run have the same size, which holds when leaders act at every step. A message
+    has a model, and a loss if there are leaders. Ring all-reduce sends 1/n of a model.
+    """
+    model = model_bytes(points)
+    size = (model + 4 * points["algorithm"].eq("aldsgd")).mask(
+        points["algorithm"] == "allreduce", model / points["workers"]
+    )
+    messages = points["modelled_communication_s"] / (points["latency"] + size / points["bandwidth"])
+    return points["modelled_compute_s"] + messages * (link.latency + size / link.bandwidth)
 
 
-TIMES = [seconds_until_target(*link) for link in LINKS]
-table = by_label(
-    [
-        Column.number("models per step", models_per_step, "{:.2f}", name="models"),
-        Column.number("exchanges per step", lambda run: run.final["rounds"] / run.final["step"], "{:.2f}"),
-        Column("target (%)", lambda line: Cell(100 * target_of(line.results, line.row), "{:.1f}".format)),
-        Column("reach it", lambda line: f"{len(reached(line))} of {len(line.row.runs)}", name="reached"),
-        until_target("epochs", lambda run: run.series("epoch")),
-        until_target("MB", lambda run: run.series("logical_bytes") / 1e6, name="megabytes"),
-        *TIMES,
-    ],
-    "Models per step: the bytes that all workers send together, in units of one model. With 8 workers, ring "
-    "all-reduce sends 2(n - 1) = 14 and gossip on a ring sends 16. The target is 95 % of the accuracy that "
-    "D-PSGD's mean worker reaches on the same graph, on the samples that are evaluated during training. Epochs, "
-    "MB and modelled seconds are counted up to the first evaluation at which the mean worker reaches the "
-    "target, and averaged over seeds. A dash means that some seed does not reach it. The modelled computation "
-    "takes 10 ms per step.",
-    plotted=("megabytes", "models", TIMES[0].title),
-    shown={"reach it": "seeds that reach it", "MB": "MB to the target"}
-    | {time.title: f"seconds{time.title[1:]} latency" for time in TIMES},
-    explain_unit=False,
-)
+def table(log: pd.DataFrame) -> Table:
+    """Return what each method spends until it reaches a target, which all methods on a graph share."""
+    points = evaluations(log)
+    targets = {graph: dpsgd_target(own) for graph, own in points.groupby("graph")} | {"": dpsgd_target(points)}
+    first = points[points["on_curve"] & (points["mean"] >= points["graph"].map(targets))].drop_duplicates(RUN)
+    costs = {"epochs": first["epoch"], "MB to the target": first["logical_bytes"] / 1e6}
+    for gigabits, microseconds in LINKS:
+        link = Link(microseconds / 1e6, gigabits * 1e9 / 8)
+        costs[f"seconds at {gigabits} Gb/s, {microseconds} us latency"] = seconds_on(first, link)
+    spent = pd.DataFrame(costs).set_axis(first["key"]).groupby("key").first().astype(float)
+
+    def reaching(runs: pd.DataFrame) -> pd.Series:
+        seeds = runs["key"].isin(spent.index).groupby(runs["method"])
+        return seeds.transform("sum").astype(str) + " of " + seeds.transform("size").astype(str)
+
+    cost = Column(digits=None, is_cost=True)
+    measures = [
+        Measure(
+            "models per step", lambda runs: runs["logical_bytes"] / runs["step"] / model_bytes(runs), form="{:.2f}"
+        ),
+        Measure("exchanges per step", lambda runs: runs["rounds"] / runs["step"], form="{:.2f}"),
+        Measure("target (%)", lambda runs: 100 * runs["graph"].map(targets), form="{:.1f}"),
+        Measure("seeds that reach it", reaching, form="{}"),
+        *(Measure(name, lambda runs, name=name: runs["key"].map(spent[name]), form=cost) for name in costs),
+    ]
+    note = (
+        "Models per step: the bytes that all workers send together, in units of one model. With 8 workers, ring "
+        "all-reduce sends 2(n - 1) = 14 and gossip on a ring sends 16. The target is 95 % of the accuracy that "
+        "D-PSGD's mean worker reaches on the same graph, on the samples that are evaluated during training. Epochs, "
+        "MB and modelled seconds are counted up to the first evaluation at which the mean worker reaches the "
+        "target, and averaged over seeds. The modelled computation takes 10 ms per step."
+    )
+    return by_label(measures, note, plotted=("MB to the target", "models per step", [*costs][2]), explain_unit=False)(
+        log
+    )

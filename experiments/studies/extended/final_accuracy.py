@@ -13,19 +13,39 @@ The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus 
     Else undecided. Three seeds are enough for this rule alone; better and worse in tables still need five.
 """
 
-from itertools import product
+from dataclasses import replace
 from pathlib import Path
 
-from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import paired_by_seed, position
-from aldsgd.tables.cells import PERCENT, Cell, Table, points
-from experiments.report.captions import brief, caption
-from experiments.report.columns import AT_RATES, LESS_RELEASED, Column, beside_dpsgd
-from experiments.report.runs import LED, REFERENCE, Experiment, experiment
+import pandas as pd
+
+from aldsgd.records.listings import MissingRuns
+from aldsgd.support.statistics import position
+from aldsgd.tables.cells import Table
+from aldsgd.tables.headings import shown_label
+from aldsgd.tables.means import Line, means_table, table_of_lines
+from aldsgd.tables.paired import Measure
+from aldsgd.tables.setting import describe_setting, listed
+from experiments.report.evaluations import (
+    CONTROL,
+    DPSGD,
+    JUDGED_GAIN,
+    ONE,
+    PERCENT,
+    THREE,
+    cell_of,
+    describe_briefly,
+    difference,
+    evaluations,
+    has_diverged,
+    load_points,
+    minus,
+    select,
+)
+from experiments.report.study_table import AT_RATES, MINUS_AUTHORS, beside_dpsgd
+from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
-from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MAIN, MID, MID_SEEDS, Entry, every_method, method
-from experiments.shared.setups.paper import CONTROL, HEADLINE, LONG_SEEDS, MARGIN
-from experiments.study.results import Results, Row, describe_missing
+from experiments.shared.scales import MAIN, Entry, every_method, method
+from experiments.shared.setups.paper import LONG_SEEDS, MARGIN
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 
@@ -33,7 +53,7 @@ SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Return the runs: every standard method, on both datasets or, at preset mid, at two learning rates."""
     if preset == "long":
-        return [(label, method(LONG.but(seed=seed), label)) for label in (*HEADLINE, CONTROL)]
+        return [(label, method(LONG.but(seed=seed), label)) for label in (DPSGD, THREE, CONTROL)]
     if preset == "mid":
         base = MID.but(seed=seed)
         tuned = at_own_rates("resnet_small", base, MAIN)
@@ -46,11 +66,12 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def headline(results: Results) -> str:
+def headline(log: pd.DataFrame) -> str:
     """Apply the pre-registered rule of preset long to the worst worker's gain. Other presets get no sentence."""
-    dpsgd, al_dsgd = (results.select(variant=variant) for variant in HEADLINE)
-    if results.preset != "long" or (gain := al_dsgd.less(dpsgd, "worst")) is None:
+    if not log["preset"].eq("long").any() or (gain := minus(evaluations(log), THREE, DPSGD, "worst")) is None:
         return ""
+    if has_diverged(gain):
+        return "There is no verdict, because a run diverged."
     where = "in" if gain.low <= 0.055 <= gain.high else "outside"
     verdicts = {
         "few": f"there is no verdict with fewer than {LONG_SEEDS} seeds",
@@ -59,74 +80,54 @@ def headline(results: Results) -> str:
         "open": "whether there is a gain stays undecided",
     }
     verdict = verdicts[position(gain, MARGIN, pairs=LONG_SEEDS)]
-    return f"Over the paper's 200 epochs, the worst worker's difference is {points(gain)} points: {verdict}."
+    return f"Over the paper's 200 epochs, the worst worker's difference is {cell_of(gain)} points: {verdict}."
 
 
 def batchnorm(root: Path) -> Table:
     """Return each method's accuracy with several kinds of BatchNorm statistics."""
-    results = Experiment(root, "final_accuracy")
-    tuned = results.under(OWN_RATES)
-    if not any(tuned.field("also")):
-        raise ConfigError("no run of final_accuracy was evaluated under several BatchNorm policies; train preset mid")
-
-    def change(row: Row, measure: str, baseline: str) -> Cell:
-        return PERCENT.gain(paired_by_seed(row.values(measure), row.values(baseline)))
-
-    rows = [
-        {
-            "method": row.variant,
-            "worst worker, its own statistics": PERCENT.show(row.interval("own_worst")),
-            "estimated anew, less own": change(row, "fresh_worst", "own_worst"),
-            "averaged model, estimated anew": PERCENT.show(row.interval("averaged")),
-            "mean of the workers' statistics, less anew": change(row, "own_averaged", "averaged"),
-        }
-        for row in (tuned.select(variant=variant).row for variant in tuned.variants)
-    ]
-    images = " and ".join(f"{count:,}" for count in tuned.field("bn_images"))
+    runs = select(load_points(root, "final_accuracy_extended"), comparison=OWN_RATES).groupby("key").tail(1)
+    if runs.empty or "fresh_worst_accuracy" not in runs:
+        raise MissingRuns("no run of final_accuracy was evaluated under several BatchNorm policies; train preset mid")
+    own, change = runs["own_worst_accuracy"], replace(JUDGED_GAIN, over="itself")
+    columns = {
+        "worst worker, its own statistics": (own, PERCENT),
+        "re-estimated minus own": (runs["fresh_worst_accuracy"] - own, change),
+        "averaged model, re-estimated statistics": (runs["averaged"], PERCENT),
+        "averaged minus re-estimated": (runs["own_averaged_accuracy"] - runs["averaged"], change),
+    }
     note = (
         "Each run is evaluated with three kinds of BatchNorm statistics: each worker's own, their average over the "
-        f"workers, and statistics re-estimated from {images} augmented training images. The worst worker is "
-        "determined separately for each kind."
+        f"workers, and statistics re-estimated from {listed(f'{count:,}' for count in runs['bn_images'].unique())} "
+        "augmented training images. The worst worker is determined separately for each kind."
     )
-    shown = {
-        "estimated anew, less own": "re-estimated minus own",
-        "averaged model, estimated anew": "averaged model, re-estimated statistics",
-        "mean of the workers' statistics, less anew": "averaged minus re-estimated",
-    }
-    return Table.of(caption(results, note, describe_missing(results.rows)), rows, shown=shown)
+    shown = runs.assign(method=runs["variant"].map(shown_label), **{name: each for name, (each, _) in columns.items()})
+    return means_table(shown, {name: form for name, (_, form) in columns.items()}, f"{describe_setting(runs)} {note}")
 
 
 def same_graphs(root: Path) -> Table:
     """Return what leaders add if both methods use the same graphs, at every pair of learning rates that was run."""
-    by_rate: dict[str, dict[float, Results]] = {}
-    for name in ("doubts.mid", "final_accuracy.mid", "half_rates.mid"):
-        results = experiment(root, name).select(model="resnet_small")
-        for row in (*results.select(method="dpsgd").rows, *results.select(order="released", period=1).rows):
-            runs = {seed: run for seed, run in row.runs.items() if seed in MID_SEEDS["mid"]}
-            by_rate.setdefault(row.variant, {})[row.record["lr"]] = results.with_rows([Row(row.trial, [*runs], runs)])
-    rows = [
+    points = pd.concat(load_points(root, study, "mid") for study in ("doubts", "final_accuracy_extended", "half_rates"))
+    points = points[points["model"].eq("small ResNet") & points["seed"].isin(MID_SEEDS["mid"])]
+    points = points[points["variant"].isin([THREE, CONTROL, ONE, DPSGD])].drop_duplicates(
+        ["variant", "lr", "seed", "epoch"]
+    )
+    lines: list[Line] = [
         {
             "graphs": graphs,
-            "AL-DSGD's rate": f"{our_rate:g}",
-            "D-PSGD's rate": f"{their_rate:g}",
-            "worst worker": PERCENT.gain(by_rate[ours][our_rate].less(by_rate[theirs][their_rate], "worst")),
-            "averaged model": PERCENT.gain(by_rate[ours][our_rate].less(by_rate[theirs][their_rate], "averaged")),
+            "AL-DSGD's learning rate": f"{our_rate:g}",
+            "D-PSGD's learning rate": f"{their_rate:g}",
+            "worst worker": cell_of(difference(al_dsgd, dpsgd, "worst"), JUDGED_GAIN),
+            "averaged model": cell_of(difference(al_dsgd, dpsgd, "averaged"), JUDGED_GAIN),
         }
-        for graphs, ours, theirs in (("three in turn", HEADLINE[1], CONTROL), ("one", LED, REFERENCE))
-        for our_rate, their_rate in product(sorted(by_rate.get(ours, ())), sorted(by_rate.get(theirs, ())))
+        for graphs, ours, theirs in (("three, rotating", THREE, CONTROL), ("one", ONE, DPSGD))
+        for our_rate, al_dsgd in select(points, variant=ours).groupby("lr")
+        for their_rate, dpsgd in select(points, variant=theirs).groupby("lr")
     ]
-    if not rows:
-        raise ConfigError(f"{root} has no runs of both methods on the same graphs; train final_accuracy at preset mid")
-    setting = brief(runs for rates in by_rate.values() for runs in rates.values())
-    shown = {
-        "three in turn": "three, rotating",
-        "AL-DSGD's rate": "AL-DSGD's learning rate",
-        "D-PSGD's rate": "D-PSGD's learning rate",
-    }
-    return Table.of(
-        f"AL-DSGD minus D-PSGD on the same graphs, in points of test accuracy. {setting}.", rows, shown=shown
-    )
+    if not lines:
+        raise MissingRuns(f"{root} has no runs of both methods on the same graphs; train final_accuracy at preset mid")
+    subject = "AL-DSGD minus D-PSGD on the same graphs, in points of test accuracy."
+    return table_of_lines(f"{subject} {describe_briefly(points)}.", lines)
 
 
-table = beside_dpsgd(Column.end("best worker", "best"), *LESS_RELEASED, *AT_RATES, graphs=1, note=headline)
+table = beside_dpsgd(Measure("best worker", "best"), *MINUS_AUTHORS, *AT_RATES, graphs=1, note=headline)
 TABLES = {"batchnorm": batchnorm, "same_graphs": same_graphs}

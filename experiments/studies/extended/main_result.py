@@ -1,4 +1,4 @@
-"""Extends ``main_result`` with AL-DSGD on graph A alone. Its table is named ``published``.
+"""Extends ``main_result`` with AL-DSGD on graph A alone.
 
 The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus B):
 
@@ -20,15 +20,20 @@ The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus 
     recorded by then, in which the workers that are cut off end 1.6 points behind, make this outcome likely.
 """
 
-from aldsgd.support.commands import call
+import pandas as pd
+
+from aldsgd.logs import last_epoch
 from aldsgd.support.installation import folder
 from aldsgd.support.statistics import MIN_PAIRS, Interval, position
-from aldsgd.tables.cells import Cell, Table, mean_only, points
-from experiments.report.captions import caption, title_of, words
-from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.means import table_of_lines
+from aldsgd.tables.paired import Measure, paired_lines
+from aldsgd.tables.setting import describe_setting, listed
+from experiments.report.evaluations import JUDGED_GAIN, cell_of, difference, select
+from experiments.report.study_table import ENDS, MEGABYTES, describe_values, study_runs, title_of
+from experiments.settings import CIFAR10, MID_SEEDS
+from experiments.shared.scales import IN_TURN, SCHEDULED, Entry, method
 from experiments.shared.setups.paper import LONG_SEEDS, MARGIN, islands
-from experiments.study.measures import VALUES, Measure, without_workers
-from experiments.study.results import Results
 
 SEEDS = MID_SEEDS | {"long": (0,)}
 PLAIN, LED = SCHEDULED
@@ -58,9 +63,9 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries[:-1] if preset == "long" else entries
 
 
-def added(results: Results, what: str, measure: Measure | str = "worst") -> Interval | None:
-    with_it, without = (results.select(family=family, graphs=graphs) for family, graphs in ADDED[what])
-    return with_it.less(without, measure)
+def added(runs: pd.DataFrame, what: str, measure: str = "worst") -> Interval | None:
+    with_it, without = (select(runs, family=family, graphs=graphs) for family, graphs in ADDED[what])
+    return difference(with_it, without, measure)
 
 
 def decide(rotation: Interval, leaders: Interval) -> str:
@@ -69,23 +74,23 @@ def decide(rotation: Interval, leaders: Interval) -> str:
     return "refuted" if sides[1] == "above" else "confirmed" if sides == ("above", "below") else "undecided"
 
 
-def verdict(results: Results) -> str:
+def verdict(runs: pd.DataFrame) -> str:
     """State the verdict on the hypothesis. The runs of preset cpu are older than its rule, and decide nothing."""
     hypothesis = "The hypothesis that the gain comes from reconnecting the workers, and not from leaders,"
-    rotation, leaders = added(results, ROTATION), added(results, LEADERS)
-    decides = results.preset in ("mid", "paper") and not results.num_missing
+    rotation, leaders = added(runs, ROTATION), added(runs, LEADERS)
+    decides = runs["preset"].iloc[0] in ("mid", "paper") and not runs["missing_runs"].any()
     if not (decides and rotation and leaders and min(rotation.n, leaders.n) >= MIN_PAIRS):
         return f"{hypothesis} is not decided: it needs all runs of preset mid or paper, {MIN_PAIRS} seeds."
     return (
-        f"{hypothesis} is {decide(rotation, leaders)} by the pre-registered rule: rotation adds {points(rotation)} "
-        f"points to D-PSGD's worst worker, and leaders {points(leaders)} on the same rotating graphs."
+        f"{hypothesis} is {decide(rotation, leaders)} by the pre-registered rule: rotation adds {cell_of(rotation)} "
+        f"points to D-PSGD's worst worker, and leaders {cell_of(leaders)} on the same rotating graphs."
     )
 
 
-def long_verdicts(results: Results) -> str:
+def long_verdicts(runs: pd.DataFrame) -> str:
     """Apply the two pre-registered rules of preset long."""
     sentences = []
-    if leaders := added(results, ALONE):
+    if leaders := added(runs, ALONE):
         conclusions = {
             "few": f"there is no verdict with fewer than {LONG_SEEDS} seeds",
             "above": "the published gain can come from leaders, and the explanation by a second graph is refuted",
@@ -93,52 +98,43 @@ def long_verdicts(results: Results) -> str:
             "open": "whether the published gain can come from them stays open",
         }
         conclusion = conclusions[position(leaders, MARGIN, pairs=LONG_SEEDS)]
-        sentences.append(f"On graph A, leaders add {points(leaders)} points to the worst worker: {conclusion}.")
-    if rotation := added(results, ROTATION):
+        sentences.append(f"On graph A, leaders add {cell_of(leaders)} points to the worst worker: {conclusion}.")
+    if rotation := added(runs, ROTATION):
         conclusion = ", too little to explain the published gain" if rotation.mean < HALF else ""
-        sentences.append(f"Without leaders, a second graph adds {points(rotation)} points{conclusion}.")
+        sentences.append(f"Without leaders, a second graph adds {cell_of(rotation)} points{conclusion}.")
     return " ".join(sentences)
 
 
 def announced() -> dict[str, str]:
     """Return column -> the range of the gains that the authors announced over time, such as "+4.8 to 5.8"."""
-    import pandas as pd
-
     gains = pd.read_csv(REPORTED / "announced.csv", comment="#").groupby("measure")["points"]
     ranges = {measure: " to ".join(f"{end:g}" for end in sorted({own.min(), own.max()})) for measure, own in gains}
     return {column: f"+{ranges[measure]}" for column, measure in ANNOUNCED.items()}
 
 
-def table(results: Results) -> Table:
+def table(log: pd.DataFrame) -> Table:
     """Return a line for each label, and then what rotation and leaders add."""
-    if not results.has_runs:
-        command = call("main_result", "--preset", results.name.partition(".")[2] or "mid", "--details", "--data", "DIR")
-        return Table.of(f"{results.name}: not measured; `{command}` trains these runs.", [], is_markdown=True)
-    record, unit = results.first.row.record, results.unit
-    apart = min(islands({**record, "graphs": 1}), key=len)
-    names = " and ".join(map(str, apart))
-    measures = {
-        f"workers {names}": without_workers(set(range(record["workers"])) - set(apart)),
-        "the others": without_workers(apart),
-        "worst worker": VALUES["worst"],
-        "mean worker": VALUES["mean"],
-        "averaged model": VALUES["averaged"],
-    }
-    rows: list[dict[str, Cell | str]] = []
-    for row in results.recorded_rows:
-        cells = {title: unit.show(row.interval(measure)) for title, measure in measures.items()}
-        sent = mean_only(row.interval("megabytes"))
-        rows.append({results.name: row.label, "seeds": Cell(len(row.runs)), **cells, "logical MB": sent})
-    blank = dict.fromkeys(rows[0], Cell(None))
+    runs, ends = study_runs(log), last_epoch(log)
+    apart = min(islands({**runs["run"].iloc[0].config, "graphs": 1}), key=len)
+    is_apart = ends["worker"].isin(apart)
+    for name, workers in {"apart": ends[is_apart], "others": ends[~is_apart]}.items():
+        runs[f"workers_{name}"] = runs["key"].map(workers.groupby("key")["test_accuracy"].mean())
+    measures = [Measure(f"workers {listed(apart)}", "workers_apart"), Measure("the others", "workers_others"), *ENDS]
+    runs["configuration"] = runs["method"]
+    lines = paired_lines(runs, [*measures, MEGABYTES], ["configuration"], with_seeds=True)
     for what in ADDED:
-        if gain := added(results, what):
-            cells = {title: unit.gain(added(results, what, measure)) for title, measure in measures.items()}
-            rows.append({**blank, results.name: what, "seeds": Cell(gain.n), **cells})
-    if added(results, PAIRED):
-        rows.append({**blank, results.name: "the gain that was announced", **announced()})
+        if gain := added(runs, what):
+            cells = {each.heading: cell_of(added(runs, what, str(each.value)), JUDGED_GAIN) for each in measures}
+            lines.append({"configuration": what, "seeds": Cell(gain.n), **cells})
+    if added(runs, PAIRED):
+        lines.append({"configuration": "the gain that was announced", **announced()})
     note = (
-        f"D-PSGD uses the authors' schedule here. On graph A alone, it disconnects workers {names} from the others. "
-        "MB sent: 10⁶ bytes sent by all workers together."
+        f"D-PSGD uses the authors' schedule here. On graph A alone, it disconnects workers {listed(apart)} from the "
+        "others. MB sent: 10⁶ bytes sent by all workers together."
     )
-    conclusion = long_verdicts(results) if results.preset == "long" else verdict(results)
-    return Table.of(caption(results, note, words(unit), conclusion), rows, title=title_of(results))
+    if runs["diverged"].any():
+        conclusion = "There is no verdict, because a run diverged."
+    else:
+        conclusion = long_verdicts(runs) if runs["preset"].iloc[0] == "long" else verdict(runs)
+    caption = f"{describe_setting(log)} {note} {describe_values(runs)} {conclusion}".rstrip()
+    return table_of_lines(caption, lines, title=title_of(log), concise=False)

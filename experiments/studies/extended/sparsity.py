@@ -5,14 +5,19 @@ This tests claim C5. Preset mid uses the small CNN at two levels, with tuned lea
 
 from itertools import product
 
+import pandas as pd
+
 from aldsgd.support.errors import amount
-from aldsgd.tables.cells import UNKNOWN, Cell, Table, mean_only
-from experiments.report.captions import caption, title_of, words
-from experiments.report.runs import LED, REFERENCE, require_runs
+from aldsgd.support.statistics import over_seeds
+from aldsgd.tables.cells import UNKNOWN, Cell, Table
+from aldsgd.tables.means import Column, Line, table_of_lines
+from aldsgd.tables.setting import describe_setting, level_name
+from experiments.report.evaluations import DPSGD, JUDGED_GAIN, ONE, PERCENT, cell_of, difference, select, values
+from experiments.report.study_table import describe_values, study_runs, title_of
+from experiments.settings import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.rates import own_rate
-from experiments.shared.scales import CIFAR10, LEVELS, MID_CNN, MID_SEEDS, Entry
+from experiments.shared.scales import MID_CNN, Entry
 from experiments.shared.setups.paper import cell, of_graphs
-from experiments.study.results import Results
 
 SEEDS = MID_SEEDS
 COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA")
@@ -34,35 +39,33 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-def table(results: Results) -> Table:
+def table(log: pd.DataFrame) -> Table:
     """Return a line for each level and number of graphs, which separates the effects of leaders and of rotation."""
-    require_runs(results)
-    unit, rows = results.unit, []
-    families = [family for family in COMPARED if results.select(family=family)]
-    for graph, num_graphs in product(results.field("graph"), sorted(results.field("graphs"))):
-        runs = {family: results.select(graph=graph, graphs=num_graphs, family=family) for family in COMPARED}
-        one_graph = results.select(graph=graph, graphs=1, family=REFERENCE)
-        rows.append(
-            {
-                "level": f"{graph.removeprefix('paper:')} %",
-                "graphs": Cell(num_graphs),
-                **{family: unit.show(runs[family].interval("worst"), UNKNOWN) for family in families},
-                **{
-                    f"leaders, on {base}": unit.gain(runs[f"AL-DSGD on {base}"].less(runs[base], "worst"))
-                    for base in ("D-PSGD", "MATCHA")
-                    if f"AL-DSGD on {base}" in families
-                },
-                "rotation alone": unit.gain(runs[REFERENCE].less(one_graph, "worst")),
-                "both": unit.gain(runs[LED].less(one_graph, "worst")),
-                "D-PSGD's MB": mean_only(runs[REFERENCE].interval("megabytes")),
-                "AL-DSGD's MB": mean_only(runs[LED].interval("megabytes")),
-            }
-        )
+
+    def gain(ours: pd.DataFrame, theirs: pd.DataFrame) -> Cell:
+        return cell_of(None if ours is theirs else difference(ours, theirs, "worst"), JUDGED_GAIN, missing="")
+
+    runs, lines = study_runs(log), list[Line]()
+    families = [family for family in COMPARED if runs["family"].eq(family).any()]
+    for graph, num_graphs in product(runs["graph"].unique(), sorted(runs["graphs"].unique())):
+        own = {family: select(runs, graph=graph, graphs=num_graphs, family=family) for family in COMPARED}
+        one_graph = own[DPSGD] if num_graphs == 1 else select(runs, graph=graph, graphs=1, family=DPSGD)
+        line: Line = {"level": level_name(graph), "graphs": Cell(int(num_graphs))}
+        line |= {
+            family: cell_of(over_seeds(values(own[family], "worst")), PERCENT, missing=UNKNOWN) for family in families
+        }
+        for base in (base for base in (DPSGD, "MATCHA") if f"AL-DSGD on {base}" in families):
+            line[f"leaders, on {base}"] = gain(own[f"AL-DSGD on {base}"], own[base])
+        line |= {"rotation alone": gain(own[DPSGD], one_graph), "both": gain(own[ONE], one_graph)}
+        for heading, family in {"D-PSGD's MB": DPSGD, "AL-DSGD's MB": ONE}.items():
+            line[heading] = Column(digits=None).of(own[family]["megabytes"].mask(own[family]["diverged"]))
+        lines.append(line)
     note = (
         "Accuracy of the worst worker. Leaders: AL-DSGD minus its base algorithm on the same graphs. Rotation "
         "alone: D-PSGD minus D-PSGD on one graph. Both: AL-DSGD minus D-PSGD on one graph."
     )
-    titles = {"gain of leaders": "leaders, on D-PSGD", "gain of rotation": "rotation alone"}
-    return Table.of(
-        caption(results, note, words(unit)), rows, titles, title=title_of(results), plotted=(REFERENCE, *titles)
+    caption, plotted = (
+        f"{describe_setting(log)} {note} {describe_values(runs)}",
+        (DPSGD, "leaders, on D-PSGD", "rotation alone"),
     )
+    return table_of_lines(caption, lines, title=title_of(log), plotted=plotted, concise=False)
