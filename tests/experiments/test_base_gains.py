@@ -9,10 +9,12 @@ from scipy import stats
 
 import paper_tables
 from aldsgd.graphs.paper import PAPER, matchings_from_text
+from aldsgd.logs import final_values, over_seeds, paired_gains
+from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import holm
-from experiments import final_accuracy
 from experiments.report.paper.leader_effects import find_effects
 from experiments.report.paper.summary import sparsity_gains_table
+from experiments.study.catalogue import load_log
 
 RESULTS = Path(__file__).parents[2] / "results"
 AUTHORS, EQUAL_TERMS = "as the authors compare", "on equal terms"
@@ -47,16 +49,16 @@ def test_the_gain_at_each_level_follows_from_the_log(worst_accuracy, level, comp
 @pytest.mark.parametrize("dataset", ["cifar10", "cifar100"])
 @pytest.mark.parametrize("comparison", [AUTHORS, EQUAL_TERMS])
 def test_the_gains_on_each_dataset_follow_from_the_log(worst_accuracy, dataset, comparison):
-    results = final_accuracy.STUDY.load(RESULTS, "mid")
+    gains = paired_gains(final_values(load_log("final_accuracy", RESULTS, "mid")), ["worst"])
+    gains = gains[gains["comparison"].eq(comparison) & gains["dataset"].eq(dataset.replace("cifar", "CIFAR-"))]
     # AL-DSGD on MATCHA is the same run in both comparisons, and the log has it once.
     for base, listed_under in (("D-PSGD", comparison), ("MATCHA", AUTHORS)):
         expected = paired_interval(
             worst_accuracy[f"AL-DSGD on {base}, {dataset}, 53.8 %, {listed_under}"],
             worst_accuracy[f"{base}, {dataset}, 53.8 %, {comparison}"],
         )
-        row = results.select(label=f"AL-DSGD on {base}", comparison=comparison, dataset=dataset).row
-        gain = results.gain(row, "worst")
-        assert (100 * gain.low, 100 * gain.high) == pytest.approx(expected)
+        (gain,) = over_seeds(gains[gains["method"].str.endswith(base)], "worst").itertuples()
+        assert (100 * (gain.mean - gain.half_width), 100 * (gain.mean + gain.half_width)) == pytest.approx(expected)
 
 
 def used_edges(level, graphs):
@@ -76,12 +78,13 @@ def test_rotation_reconnects_the_workers_except_at_the_sparsest_level():
     assert list(nx.isolates(used_edges("38.5", "ABC"))) == [4]
 
 
-def test_without_runs_the_table_has_dashes(tmp_path):
-    assert str(sparsity_gains_table(tmp_path).cell("100 %", AUTHORS)) == "\N{EN DASH}"
+def test_without_runs_the_table_names_its_script(tmp_path):
+    with pytest.raises(MissingRuns, match="sparsity at preset mid"):
+        sparsity_gains_table(tmp_path)
 
 
 def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
-    log = pd.read_csv(RESULTS / "experiments" / "sparsity.cpu.csv")
+    log = pd.read_csv(RESULTS / "experiments" / "sparsity_extended.cpu.csv")
     ends = log[log["worker"].isna() & (log["epoch"] == 8)].pivot_table("worst_accuracy", "seed", "label")
     settings = [label.removeprefix("MATCHA, ") for label in ends if label.startswith("MATCHA, ")]
     gains = {setting: ends[f"AL-DSGD on MATCHA, {setting}"] - ends[f"MATCHA, {setting}"] for setting in settings}
@@ -99,7 +102,7 @@ def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
 
 
 def test_in_the_short_runs_the_leaders_are_faster_on_the_sparsest_graphs_before_holms_correction():
-    log = pd.read_csv(RESULTS / "experiments" / "sparsity.cpu.csv")
+    log = pd.read_csv(RESULTS / "experiments" / "sparsity_extended.cpu.csv")
     speed = 100 * log[log["worker"].isna() & (log["epoch"] < 8)].pivot_table("mean_accuracy", "seed", "label")
     with_leaders = [label for label in speed if label.startswith("AL-DSGD on ")]
     gains = pd.DataFrame({label: speed[label] - speed[label.removeprefix("AL-DSGD on ")] for label in with_leaders})

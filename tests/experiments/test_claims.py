@@ -1,5 +1,6 @@
 """CLAIMS.md: what each verdict needs, intervals by hand, what is not measured, and that the file is current."""
 
+import math
 import shutil
 import subprocess
 from pathlib import Path
@@ -9,13 +10,13 @@ import pytest
 
 import paper_tables
 from aldsgd.records.listings import write_experiment
-from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
 from experiments.main_result import trials
 from experiments.report.claim_verdicts import verdict_table
 from experiments.report.claims import Measure, covers, judge
-from experiments.report.runs import experiment
+from experiments.study.catalogue import load_log
+from tests.helpers.made_up_runs import write_curve
 from tests.helpers.second import records
 
 pytestmark = pytest.mark.long
@@ -34,26 +35,19 @@ def store(root, name, preset, values, seeds=5, dataset="cifar10", suffix=""):
             config = {"dataset": dataset, "model": "mlp", "workers": 8, "graph": "paper:53.8", "epochs": 2,
                       "graphs": 1, **VARIANTS[label].changes, "seed": seed, "made": name}  # fmt: skip
             noise = 0.01 * seed + (0.001 * (seed - 2) if "three graphs" in label else 0)
-            with RunStore(root).writer(config, {}) as writer:
-                for epoch, mean in ((1, first), (2, last)):
-                    writer.append([{
-                        "epoch": epoch, "step": 9 * epoch, "worst_accuracy": worst + noise,
-                        "mean_accuracy": mean + noise, "best_accuracy": 0.99,
-                        "averaged_accuracy": averaged + noise, "consensus_distance": 1.0,
-                        "logical_bytes": 10**6, "rounds": 1, "modelled_compute_s": 1.0,
-                        "modelled_communication_s": 1.0,
-                    }])  # fmt: skip
-                writer.finish()
+            ends = {"worst_accuracy": worst + noise, "averaged_accuracy": averaged + noise}
+            means = {1: first + noise, 2: last + noise}
+            write_curve(root, config, [{"epoch": epoch, "mean_accuracy": means[epoch], **ends} for epoch in means])
             entries.append((label + suffix, seed, config))
     write_experiment(root, name, preset, entries)
 
 
 def made_up(root, preset="cpu", seeds=5):
-    values = dict.fromkeys(METHODS, (0.50, 0.60, 0.30, 0.60))
-    values["AL-DSGD, three graphs"] = (0.556, 0.621, 0.35, 0.62)
-    values["D-PSGD (released schedule)"] = (0.40, 0.55, 0.30, 0.50)
-    store(root, "final_accuracy", preset, values, seeds, suffix=", CIFAR-10")
-    store(root, "convergence", preset, values, seeds)
+    values = dict.fromkeys(METHODS, (0.20, 0.60, 0.30, 0.60))
+    values["AL-DSGD, three graphs"] = (0.256, 0.621, 0.35, 0.62)
+    values["D-PSGD (released schedule)"] = (0.10, 0.55, 0.30, 0.50)
+    store(root, "final_accuracy_extended", preset, values, seeds, suffix=", CIFAR-10")
+    store(root, "convergence_extended", preset, values, seeds)
 
 
 @pytest.mark.parametrize(
@@ -62,6 +56,7 @@ def made_up(root, preset="cpu", seeds=5):
         (UP, "paper", "confirmed"), (DOWN, "paper", "refuted"), (OPEN, "paper", "no difference found"),
         (UP, "cpu", "at cpu scale: better"), (DOWN, "cpu", "at cpu scale: worse"),
         (OPEN, "cpu", "at cpu scale: no difference found"), (FEW, "paper", "open: 4 of 5 seeds"),
+        (Interval(math.nan, math.nan, 5), "mid", "diverged"),
         (UP, "smoke", "smoke: no conclusion"), (UP, None, "not measured"), (None, "paper", "not measured"),
     ],
 )  # fmt: skip
@@ -142,10 +137,8 @@ def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tm
     earlier_verdicts = []
     for trial, worst, mean in zip(trials("paper"), (0.86, al_dsgd, control), (0.90, 0.92, 0.92), strict=False):
         earlier_verdicts.append(verdicts(tmp_path)["C2"][0])
-        accuracies = {f"{name}_accuracy": mean for name in ("mean", "best", "averaged")} | {"worst_accuracy": worst}
-        with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
-            writer.append([{"epoch": 200, "step": 78200, **accuracies}])
-            writer.finish()
+        ends = {"epoch": 200, "mean_accuracy": mean, "worst_accuracy": worst}
+        write_curve(tmp_path, trial.config.but(seed=0).record(), [ends])
     assert earlier_verdicts == ["Not measured.", "Not measured.", verdict.partition(",")[0].rstrip(".") + "."]
     found = verdicts(tmp_path)
     assert found["C1"][0] == found["C2"][0] == verdict
@@ -191,10 +184,10 @@ def test_a_folder_without_runs_is_rejected(tmp_path, capsys):
 
 def test_a_damaged_list_is_not_called_unmeasured(tmp_path, capsys):
     made_up(tmp_path)
-    (tmp_path / "experiments" / "convergence.json").write_text("half of a li")
+    (tmp_path / "experiments" / "convergence_extended.json").write_text("half of a li")
     assert paper_tables.main(["--results", str(tmp_path), "--table", "claim_evidence"]) == 2
     error = capsys.readouterr().err
-    assert "convergence.json is damaged" in error and error.count("\n") == 1
+    assert "convergence_extended.json is damaged" in error and error.count("\n") == 1
 
 
 def test_a_damaged_table_of_the_theory_is_not_called_unmeasured(tmp_path, capsys):
@@ -209,9 +202,9 @@ def test_a_damaged_table_of_the_theory_is_not_called_unmeasured(tmp_path, capsys
 @pytest.mark.filterwarnings("ignore:.*damaged or gone")
 def test_some_of_the_runs_are_called_some(tmp_path):
     made_up(tmp_path)
-    experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs").row.runs[0].csv.unlink()
+    load_log("convergence_extended", tmp_path)["run"].iloc[-1].csv.unlink()
     listed = 5 * len(METHODS)
-    assert f"{listed - 1} of {listed} runs are complete" in paper_tables.table("claim_evidence", tmp_path).caption
+    assert f"1 of {listed} planned runs is missing" in paper_tables.table("claim_evidence", tmp_path).caption
 
 
 def test_a_run_is_found_by_its_fields_whatever_its_label(tmp_path):

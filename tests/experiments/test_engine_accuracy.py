@@ -9,6 +9,7 @@ import pytest
 from scipy import stats
 
 import paper_tables
+from aldsgd.records.store import RunStore
 from experiments.report.paper.engine_accuracy import find_pairs
 
 RESULTS = Path(__file__).parents[2] / "results"
@@ -47,7 +48,9 @@ def retrained_runs():
 @pytest.fixture(scope="module")
 def pairs(retrained_runs):
     """The worst worker's final accuracy in percent with each engine, indexed by learning rate and seed."""
-    originals = final_rows(RESULTS / "experiments" / "final_accuracy.mid.csv").groupby("key")["worst_accuracy"].first()
+    originals = (
+        final_rows(RESULTS / "experiments" / "final_accuracy_extended.mid.csv").groupby("key")["worst_accuracy"].first()
+    )
     plain = 100 * retrained_runs["key"].map(originals)
     assert plain.notna().all()
     return pd.DataFrame({"plain": plain, "fused": retrained_runs["worst"]})
@@ -55,11 +58,11 @@ def pairs(retrained_runs):
 
 def test_the_pairs_are_the_preregistered_ones(pairs):
     assert pairs.index.tolist() == [(learning_rate, seed) for learning_rate in (0.4, 0.8) for seed in range(5)]
-    records = find_pairs(RESULTS)
-    assert len(records) == 10
-    assert {(pair.fused.config["method"], pair.fused.config["graphs"]) for pair in records} == {("dpsgd", 3)}
-    assert {pair.fused.meta["environment"]["commit"][:8] for pair in records} == {"081bf4e5"}
-    assert all(pair.fused.meta["environment"]["clean"] for pair in records)
+    records = RunStore(RETRAINED.parent).runs()
+    assert len(find_pairs(RESULTS)) == len(records) == 10
+    assert {(run.config["method"], run.config["graphs"]) for run in records} == {("dpsgd", 3)}
+    assert {run.meta["environment"]["commit"][:8] for run in records} == {"081bf4e5"}
+    assert all(run.meta["environment"]["clean"] for run in records)
 
 
 @pytest.mark.parametrize("row", ["0.4", "0.8", "all"])
@@ -92,9 +95,9 @@ def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_rep
         ("doubts", "AL-DSGD, three graphs", 0.8, "worst", -1, False),
         ("doubts", "AL-DSGD, three graphs", 0.8, "averaged", -1, False),
         ("doubts", "AL-DSGD, three graphs, rate 0.8", 0.8, "worst", -1, True),
-        ("final_accuracy", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "worst", -1, True),
+        ("final_accuracy_extended", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "worst", -1, True),
         ("doubts", "AL-DSGD, three graphs, rate 0.8", 0.8, "speed", -1, False),
-        ("final_accuracy", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "speed", -1, False),
+        ("final_accuracy_extended", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "speed", -1, False),
         ("doubts", "AL-DSGD, three graphs, weak leaders", 0.8, "speed", +1, False),
         ("doubts", "AL-DSGD, three graphs, printed order", 0.8, "speed", +1, True),
     ],
@@ -130,7 +133,7 @@ def test_the_small_effects_of_the_ablation_are_significant_only_against_the_firs
 def test_two_runs_of_the_same_engine_are_not_a_pair(tmp_path):
     shutil.copytree(RETRAINED, tmp_path / "runs")
     shutil.copytree(RETRAINED, tmp_path / "retrained" / "runs")
-    assert find_pairs(tmp_path) == []
+    assert find_pairs(tmp_path).empty
 
 
 @pytest.mark.parametrize("variant", ["weak leaders", "printed order"])

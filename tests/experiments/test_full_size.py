@@ -10,13 +10,11 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import MissingRuns
 from experiments import communication, convergence, final_accuracy, main_result, sparsity
-from experiments.report.paper.full_size import TRIALS, fitted_accuracy
-from experiments.report.paper.main_result import headline_table
+from experiments.report.paper.full_size import TRIALS, FullSizeRuns, fitted_accuracy
 from experiments.report.paper.rules import PREDICTED
-from figures import explore
-from figures.paper import final_accuracy as final_accuracy_figure
-from figures.paper import main_result as main_figure
-from figures.report import group_size
+from experiments.study.catalogue import load_log
+from figures.catalogue import draw_study
+from figures.report import full_size_curves, group_size
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -82,7 +80,7 @@ def verdicts_from_csvs(root):
 
 def printed_text(root):
     studies = main_result.STUDY, final_accuracy.STUDY
-    return "\n".join(line for study in studies for line in study.verdicts(study.load(root, "paper")))
+    return "\n".join(line for study in studies for line in study.verdicts(load_log(study.name, root, "paper")))
 
 
 def printed_verdicts(root):
@@ -153,6 +151,24 @@ def test_a_seed_without_its_pair_decides_nothing(tmp_path):
     assert printed_verdicts(tmp_path)["corrected"] == "No verdict yet"
 
 
+def test_a_diverged_run_gives_no_verdict_and_no_number(tmp_path):
+    """Its last accuracies are finite, and would pass the rule."""
+    record(tmp_path, {2: [86] * 8, 3: [91] * 8, 4: around(92.5)})
+    write_run(tmp_path, CONFIGS[KEYS[5]], [0.92] * 8, diverged=True)
+    assert printed_verdicts(tmp_path) | {"groups": ""} == {
+        "corrected": "No verdict yet",
+        "groups": "",
+        "sparse": "No verdict",
+        "matcha": "Yes",
+    }
+    assert '"AL-DSGD" at 53.8 % diverged with seed 0' in printed_text(tmp_path)
+    claims = paper_tables.table("claim_verdicts", tmp_path).rows["Verdict"]
+    assert ["diverged" in claims[number - 1] for number in (1, 3, 6, 7)] == [False, True, True, False]
+    assert paper_tables.table("full_size_curves", tmp_path).text[5][3:] == ["diverged"] * 6
+    full_size_curves.draw(tmp_path, tmp_path)
+    assert "diverged" in (tmp_path / "full_size_curves.caption.txt").read_text()
+
+
 @pytest.fixture(scope="module")
 def all_eight(tmp_path_factory):
     root = tmp_path_factory.mktemp("results")
@@ -164,9 +180,8 @@ def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, t
     out = run_study(main_result, "--results", all_eight, "--out", tmp_path).out
     assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in " ".join(out.split())
     assert re.search(r"\| D-PSGD \(every edge\) +\| A +\|.* \+6\.50 \| +\+5\.80 \|", out)
-    assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
-    assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
-    assert "D-PSGD, every edge" in explore.headline_runs(all_eight).labels
+    assert "D-PSGD (every edge)" in set(pd.read_csv(tmp_path / "main_result.paper.source.csv")["method"])
+    assert "D-PSGD (every edge)" in set(paper_tables.table("main_headline", all_eight).rows["method"])
     assert "our correction of the baseline" in out
 
 
@@ -188,7 +203,7 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
 @pytest.mark.parametrize("recorded", [False, True])
 def test_the_main_caption_defines_the_corrected_baseline_if_it_is_drawn(recorded, tmp_path):
     record(tmp_path, {1: around(93.5)} if recorded else {})
-    main_figure.draw(tmp_path, tmp_path)
+    draw_study(main_result.STUDY, tmp_path, tmp_path)
     caption = (tmp_path / "main_result.caption.txt").read_text()
     assert "The control is AL-DSGD without its leaders" in caption
     assert ("D-PSGD with every edge uses" in caption) == recorded
@@ -199,7 +214,7 @@ def test_a_caption_mentions_intervals_only_with_several_seeds(seeds, tmp_path):
     for number in (2, 5):
         for seed in range(seeds):
             write_run(tmp_path, CONFIGS[KEYS[number]].but(seed=seed), [0.8 + number * (seed + 1) / 100] * 8)
-    final_accuracy_figure.draw(tmp_path, tmp_path)
+    draw_study(final_accuracy.STUDY, tmp_path, tmp_path)
     caption = (tmp_path / "paper_final_accuracy.caption.txt").read_text()
     assert ("interval" in caption) == (seeds > 1)
 
@@ -207,9 +222,9 @@ def test_a_caption_mentions_intervals_only_with_several_seeds(seeds, tmp_path):
 def test_the_table_of_the_corrected_baseline_has_worst_workers_and_relative_bytes(all_eight):
     rows = paper_tables.table("corrected_baseline", all_eight).rows.map(str)
     assert rows[["method", "worst worker", "bytes relative to AL-DSGD"]].to_numpy().tolist() == [
-        ["AL-DSGD", "93.00", "1.0"],
-        ["D-PSGD (control)", "92.90", "1.0"],
-        ["D-PSGD, every edge", "92.80", "3.5"],
+        ["AL-DSGD on authors' D-PSGD", "93.00", "1.0"],
+        ["authors' D-PSGD (control)", "92.90", "1.0"],
+        ["D-PSGD (every edge)", "92.80", "3.5"],
     ]
 
 
@@ -254,11 +269,7 @@ def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
 
 def test_the_report_has_the_comparison_that_the_preregistration_promises():
     report = " ".join((ROOT / "docs" / "report.md").read_text(encoding="utf-8").split())
-    sparse, baseline = (
-        paper_tables.table("paper_final_accuracy.paper", ROOT / "results").cell(label, "mean").value.mean
-        for label in ("AL-DSGD on D-PSGD", "D-PSGD")
-    )
-    assert 5.5 < sparse - baseline < 6.7
+    assert 5.5 < FullSizeRuns.load(ROOT / "results").gain("sparse_al_dsgd").mean < 6.7
     assert re.search(r"below the 6\.7 points[^.]* above [^.]* 5\.5", report)
 
 

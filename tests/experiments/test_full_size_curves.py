@@ -8,12 +8,13 @@ import pandas as pd
 import pytest
 
 import paper_tables
-from aldsgd.records.store import RunStore
 from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.claim_verdicts import verdict_table
 from experiments.report.named import Numbers
-from experiments.report.paper.main_seeds import FURTHER_SEEDS
+from experiments.report.paper.full_size import FURTHER_SEEDS
+from experiments.study.catalogue import load_log
 from figures.report import full_size_curves
+from tests.helpers.made_up_runs import write_curve
 
 pytestmark = pytest.mark.long
 
@@ -34,6 +35,7 @@ CONFIGS = {
 }
 #: It sets the target to 76 %, and reaches it at epoch 150.
 USUAL_CURVE = (50, 70, 80, 80)
+MISSED = "1 of 1 seeds miss it"
 
 
 def record(root, *, seed=0, **curves):
@@ -41,12 +43,11 @@ def record(root, *, seed=0, **curves):
     for name, key in KEYS.items():
         if (curve := curves.get(name, USUAL_CURVE)) is None:
             continue
-        with RunStore(root).writer(CONFIGS[key].but(seed=seed).record(), {}) as writer:
-            for epoch, accuracy in zip((50, 100, 150, 200), curve, strict=True):
-                columns = {f"{worker}_accuracy": accuracy / 100 for worker in ("mean", "best", "averaged")}
-                columns |= {"worst_accuracy": 0.1, "logical_bytes": epoch * 10**9}
-                writer.append([{"epoch": epoch, "step": epoch, **columns}])
-            writer.finish()
+        rows = [
+            {"epoch": epoch, "mean_accuracy": accuracy / 100, "worst_accuracy": 0.1, "logical_bytes": epoch * 10**9}
+            for epoch, accuracy in zip((50, 100, 150, 200), curve, strict=True)
+        ]
+        write_curve(root, CONFIGS[key].but(seed=seed).record(), rows)
 
 
 def judged(claim, root):
@@ -64,8 +65,8 @@ def table_lines(root):
         (USUAL_CURVE, ["150", "150"], "No saving", "1.00 times"),
         ((50, 78, 80, 80), ["100", "100"], "It saves bytes in 1 of 3", "0.67 to 1.00 times"),
         ((78, 70, 80, 80), ["50", "150"], "No saving", "1.00 times"),
-        ((50, 78, 80, 72), ["100", "never"], "No saving", "1.00 to inf times"),
-        ((50, 50, 50, 50), ["never", "never"], "No saving", "1.00 to inf times"),
+        ((50, 78, 80, 72), ["100", MISSED], "No saving", "1.00 to inf times"),
+        ((50, 50, 50, 50), [MISSED, MISSED], "No saving", "1.00 to inf times"),
     ],
 )
 def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
@@ -73,6 +74,7 @@ def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cell
     assert table_lines(tmp_path)[list(KEYS).index("sparse_al_dsgd")][-2:] == cells
     outcome, evidence, _ = judged("C6", tmp_path)
     assert outcome.startswith(verdict) and f"sends {ratio}" in evidence
+    assert "when the learning rate drops" not in evidence
     caption = paper_tables.table("paper_communication.paper", tmp_path).caption
     assert ("of AL-DSGD on authors' D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
 
@@ -105,7 +107,7 @@ def test_speed_and_bytes_use_every_seed(tmp_path):
     assert "2 seeds" in setting and judged("C6", tmp_path)[0] == "No saving."
     assert table_lines(tmp_path)[1][2:4] == ["2", "69.0"] and table_lines(tmp_path)[1][-2:] == ["150", "150"]
     for script, claim in ((convergence, "C7"), (communication, "C6")):
-        answer = script.STUDY.verdicts(script.STUDY.load(tmp_path, "paper"))[0]
+        answer = script.STUDY.verdicts(load_log(script.STUDY.name, tmp_path, "paper"))[0]
         assert answer.endswith("? " + " ".join(judged(claim, tmp_path)[:2]))
 
 
@@ -139,6 +141,16 @@ def test_the_table_agrees_with_the_committed_logs():
         sent = [f"{each / 1e9:.0f}" for each in (first, curve["logical_bytes"][105])]
         expected.append([str(len(seeds)), *averages, f"{loss:.3f}", *sent])
     assert [line[2:] for line in table_lines(RESULTS)] == expected
+
+
+def test_the_target_is_crossed_at_the_drop_and_other_targets_rank_the_methods_differently():
+    def first_epoch_above(name, target):
+        accuracy = by_seed(KEYS[name])[0]["mean_accuracy"]
+        return accuracy[accuracy < target].index.max() + 5
+
+    assert "All runs cross it when the learning rate drops" in judged("C6", RESULTS)[1]
+    assert first_epoch_above("al_dsgd", 0.75) < first_epoch_above("baseline", 0.75)
+    assert first_epoch_above("sparse_al_dsgd", 0.65) > first_epoch_above("sparse_baseline", 0.65)
 
 
 def test_the_late_gain_and_the_leads_are_averages_over_evaluations():
@@ -183,4 +195,4 @@ def test_the_figure_draws_every_committed_curve_against_epochs_and_bytes(tmp_pat
     drawn = pd.read_csv(tmp_path / "full_size_curves.source.csv").groupby(["level", "method"], sort=False)
     for (_, points), key in zip(drawn, KEYS.values(), strict=True):
         values = [100 * value for curve in by_seed(key) for value in curve["mean_accuracy"]]
-        assert points["value"].tolist() == pytest.approx(2 * values)
+        assert points["value"].tolist() == pytest.approx(values)

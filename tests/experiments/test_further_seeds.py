@@ -12,11 +12,11 @@ import paper_tables
 from experiments import main_result, sparsity
 from experiments.report.claim_verdicts import QUESTIONS, finding
 from experiments.report.named import Numbers
-from experiments.report.paper.full_size import TRIALS, FullSizeRuns
-from experiments.report.paper.further_seeds import RULES, answer
+from experiments.report.paper import rules
+from experiments.report.paper.full_size import MAIN, TRIALS, FullSizeRuns
 from experiments.report.paper.leader_effects import find_effects
-from experiments.report.paper.main_seeds import CONFIGS, MainSeeds
-from figures.paper.main_result import FIGURE
+from experiments.study.catalogue import load_log
+from figures.catalogue import draw_study
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -32,11 +32,15 @@ def record(root, seed, *, names=tuple(TYPICAL), device="a GPU", **changed):
     for name in names:
         worst, mean = (TYPICAL | changed)[name]
         accuracies = np.array([worst] + [(8 * mean - worst) / 7] * 7) / 100
-        write_run(root, CONFIGS[name].but(seed=seed), accuracies.tolist(), device=device if seed else None)
+        write_run(root, TRIALS[name].config.but(seed=seed), accuracies.tolist(), device=device if seed else None)
+
+
+def verdicts(root):
+    return list(rules.apply(rules.FURTHER, FullSizeRuns.load(root)).values())
 
 
 def outcomes(root):
-    return [answer(question, MainSeeds.load(root)).outcome for question in RULES]
+    return [verdict.outcome.partition(":")[0] for verdict in verdicts(root)]
 
 
 def half_width(values):
@@ -56,15 +60,13 @@ def half_width(values):
 )
 def test_each_rule_answers_once_its_runs_are_there_and_seed_0_keeps_its_verdicts(tmp_path, finished, expected):
     record(tmp_path, 0)
-    first = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))[:3]
+    first = main_result.STUDY.verdicts(load_log("main_result", tmp_path, "paper"))[:3]
     for seed, name in [(seed, name) for seed in (1, 2, 3, 4) for name in TYPICAL][:finished]:
         record(tmp_path, seed, names=[name], baseline=(87.3, 91.1))
     assert outcomes(tmp_path) == expected
-    printed = main_result.STUDY.verdicts_by_seed(main_result.STUDY.load(tmp_path, "paper"))
+    printed = main_result.STUDY.verdicts_by_seed(load_log("main_result", tmp_path, "paper"))
     assert (printed[1:4], len(printed)) == ((first, 9) if finished else ([], 0))
-    assert str(paper_tables.table("verdicts_by_seed", tmp_path).rows["verdict"].iloc[5]).startswith(
-        f"**{expected[2]}.**"
-    )
+    assert str(paper_tables.table("verdicts_by_seed", tmp_path).rows["verdict"].iloc[5]).startswith(f"**{expected[2]}")
 
 
 @pytest.mark.parametrize(
@@ -86,7 +88,7 @@ def test_the_thresholds_are_the_preregistered_ones(tmp_path, changed, expected):
     record(tmp_path, 0)
     record(tmp_path, 1, **changed)
     assert outcomes(tmp_path) == expected
-    headline = finding(FullSizeRuns.load(tmp_path))
+    headline = finding(tmp_path)
     assert ("are left out" in headline) == (expected[0] == "No")
     assert ("do not all agree" in headline) == (expected[1:3] != ["Yes", RECONNECTING])
 
@@ -95,14 +97,14 @@ def test_further_seeds_on_a_cpu_say_nothing_about_the_gpu_and_are_pooled(tmp_pat
     record(tmp_path, 0)
     record(tmp_path, 1, device=None, baseline=(87.0, 90.2))
     assert outcomes(tmp_path)[:2] == ["Not asked", "Yes"]
-    assert str(paper_tables.table("main_headline", tmp_path).cell("AL-DSGD", "seeds")) == "2"
+    assert str(paper_tables.table("main_headline", tmp_path).cell(SHOWN, "seeds")) == "2"
 
 
 @pytest.mark.parametrize(("seeds", "words"), [(4, "only with 5 seeds"), (5, "AL-DSGD is better")])
 def test_better_needs_five_seeds(tmp_path, seeds, words):
     for seed in range(seeds):
         record(tmp_path, seed, control=(92.6 + seed / 100, 93.1))
-    assert words in answer("How much do the leaders add?", MainSeeds.load(tmp_path)).evidence
+    assert words in verdicts(tmp_path)[3].evidence
 
 
 def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has_a_pair(tmp_path):
@@ -114,12 +116,15 @@ def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has
     gain, further, effect = (f"{each.mean():+.2f} ± {half_width(each):.2f}" for each in (gains, gains[1:], leaders))
 
     numbers = Numbers(tmp_path)
-    assert numbers.text("main_headline | AL-DSGD | gain, worst") == gain
-    assert numbers.text("main_gains | the paper's ResNet-50, 200 epochs, AL-DSGD | worst worker") == gain
+    assert numbers.text(f"main_headline | {SHOWN} | gain, worst") == gain
+    assert numbers.text(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker") == gain
     assert numbers.text("main_result.paper | AL-DSGD minus control | gain, worst") == effect
-    assert [numbers.text(f"main_headline | {row} | seeds") for row in ("AL-DSGD", "D-PSGD (baseline)")] == ["4", "3"]
+    assert [numbers.text(f"main_headline | {row} | seeds") for row in (SHOWN, "authors' D-PSGD (baseline)")] == [
+        "4",
+        "3",
+    ]
     assert numbers.text("seeds of the main result").startswith("means over 3 seeds")
-    replication, source, leaders = (answer(question, MainSeeds.load(tmp_path)).evidence for question in list(RULES)[1:])
+    replication, source, leaders = (verdict.evidence for verdict in verdicts(tmp_path)[1:])
     assert f"With 2 further seeds, AL-DSGD minus the baseline is {further}" in replication
     assert f"Over 4 seeds, AL-DSGD minus the control is {effect}" in leaders
     share = np.subtract(control[1:3], baseline[1:]).mean() / gains[1:].mean()
@@ -149,7 +154,7 @@ def test_the_table_comes_first_and_each_question_has_one_answer_from_all_seeds(t
 @pytest.mark.long
 def test_a_users_further_seed_joins_ours_in_the_answer_as_in_the_table(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    ours = MainSeeds.load(ROOT / "results").complete_seeds
+    ours = FullSizeRuns.load(ROOT / "results").seeds(*MAIN)
     record(Path("my_results"), len(ours))
     out = run_study(main_result, "--preset", "paper", "--show").out
     seeds, gain = re.search(r"With (\d) seeds, AL-DSGD minus the baseline is (.*?) points", out).groups()
@@ -160,7 +165,7 @@ def test_the_answers_on_sparse_graphs_pool_their_seeds_too(tmp_path):
     for seed, gain in enumerate((0.5, 3.5)):
         for name, accuracy in {"sparsest_matcha": 88, "sparsest_on_matcha": 88 + gain}.items():
             write_run(tmp_path, TRIALS[name].config.but(seed=seed), [accuracy / 100] * 8)
-    results = sparsity.STUDY.load(tmp_path, "paper")
+    results = load_log("sparsity", tmp_path, "paper")
     assert "? Yes. Including rotation, the mean worker gains +2.00 ± " in sparsity.STUDY.verdicts(results)[0]
     assert "? No. Including rotation, the mean worker gains +0.50 points" in sparsity.STUDY.verdicts_by_seed(results)[1]
 
@@ -178,17 +183,17 @@ def test_runs_that_differ_from_seed_0_are_shown_apart(tmp_path, mean, pooled_see
     assert ("±" in paper_tables.render("main_gains", tmp_path)) != is_apart
     assert ("±" in paper_tables.render(f"{sparsity.STUDY.output}.paper", tmp_path)) != is_apart
     assert [list(effect.gains) for effect in find_effects(tmp_path)] == [pooled_seeds]
-    FIGURE.draw(tmp_path, tmp_path, preset="paper")
+    draw_study(main_result.STUDY, tmp_path, tmp_path, preset="paper")
     assert sorted(set(pd.read_csv(tmp_path / "main_result.paper.source.csv")["seed"].dropna())) == pooled_seeds
 
 
 def test_the_questions_are_the_preregistered_ones():
     text = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
-    assert all(f"\n| {question} |" in text for question in RULES)
+    assert all(f"\n| {question} |" in text for question in rules.FURTHER)
 
 
 def test_every_page_has_the_same_headline():
-    gain = Numbers(ROOT / "results").text("main_headline | AL-DSGD | gain, worst")
+    gain = Numbers(ROOT / "results").text(f"main_headline | {SHOWN} | gain, worst")
     for page in ("README.md", "CLAIMS.md", "docs/report.md"):
         assert gain in (ROOT / page).read_text(encoding="utf-8"), page
     assert gain in QUESTIONS["main_result"].answer(ROOT / "results")

@@ -16,6 +16,7 @@ from experiments.report.named import Numbers
 from experiments.report.paper.connectivity import predicted_accuracies
 from experiments.report.paper.full_size import TRIALS
 from experiments.studies.robustness import causes
+from experiments.study.catalogue import load_log
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -55,7 +56,7 @@ def record_small(root, worst):
 def final_accuracies(root, key, epoch):
     """Return each worker's last test accuracy in percent, from the run's own log or from a packed one."""
     logs = [pd.read_csv(path) for path in root.glob(f"runs/*-{key}.csv")]
-    for path in (*root.glob("experiments/causes.mid.csv"), *root.glob("experiments/published.mid.csv")):
+    for path in (*root.glob("experiments/causes.mid.csv"), *root.glob("experiments/main_result_extended.mid.csv")):
         if key in path.read_text(encoding="utf-8"):
             logs.append(pd.read_csv(path, dtype={"key": str}).query("key == @key"))
     if not logs:
@@ -107,7 +108,7 @@ def outcomes(text):
 
 
 def verdicts(script, root):
-    return " ".join(script.STUDY.verdicts(script.STUDY.load(root, script.STUDY.verdict_preset)))
+    return " ".join(script.STUDY.verdicts(load_log(script.STUDY.name, root, script.STUDY.verdict_preset)))
 
 
 @pytest.mark.parametrize(
@@ -153,9 +154,15 @@ def test_each_verdict_on_a_cause_follows_its_rule_at_the_thresholds(tmp_path, qu
     assert printed[question] == expected
 
 
+def test_a_diverged_run_gives_no_verdict_on_a_cause(tmp_path):
+    record_small(tmp_path, {"dpsgd": [67] * 5, "exchanged": [80] * 4})
+    write_run(tmp_path, SMALL["exchanged"].config.but(seed=4), [0.8] * 8, diverged=True)
+    assert "enough? No verdict: a run of authors' D-PSGD (matchings exchanged) diverged." in verdicts(causes, tmp_path)
+
+
 def test_further_seeds_do_not_change_a_verdict(tmp_path):
     record_small(tmp_path, {"dpsgd": [67] * 6, "exchanged": [68] * 5 + [89]})
-    results = causes.STUDY.load(tmp_path, "mid", seeds=range(6))
+    results = causes.STUDY.load_log([tmp_path], "mid", seeds=range(6))
     assert outcomes(" ".join(causes.STUDY.verdicts(results)))["connectivity"] == "No"
 
 
@@ -169,6 +176,10 @@ def test_the_verdicts_state_the_mixing_weight_and_the_choice_of_the_level(tmp_pa
     assert re.findall(r"predicted: ([\d.]+)", text) == predicted
 
 
+def judged(claim, root):
+    return [*CLAIMS.values()][int(claim[1]) - 1](root)[0]
+
+
 def record_means(root, **means):
     """Record name of a full-size run -> the accuracy of all its workers, in percent."""
     for name, mean in means.items():
@@ -178,7 +189,7 @@ def record_means(root, **means):
 @pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves"), (1, "undecided"), (0.99, "does not improve")])
 def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
     record_means(tmp_path, sparse_matcha=90, sparse_on_matcha=90.4, sparsest_matcha=88, sparsest_on_matcha=88 + gain)
-    outcome, evidence = CLAIMS["C8"].judge(tmp_path)
+    outcome, evidence = judged("C8", tmp_path)
     sparse, sparsest = outcome.split("disconnected")
     assert "does not improve" in sparse and words in sparsest
     assert re.findall(r"[+-][\d.]+", evidence) == ["+0.40", f"{gain:+.2f}"]
@@ -190,7 +201,7 @@ def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
 def test_claim_c3_follows_its_rule_and_keeps_two_and_three_graphs_apart(tmp_path, gain, words):
     record_means(tmp_path, baseline=91, al_dsgd=92, medium_baseline=87, medium_al_dsgd=92)
     record_means(tmp_path, sparse_baseline=86, sparse_al_dsgd=86 + gain)
-    outcome, evidence = CLAIMS["C3"].judge(tmp_path)
+    outcome, evidence = judged("C3", tmp_path)
     assert outcome.startswith(words)
     assert [re.findall(r"\+\d\.\d\d", part) for part in evidence.split("three graphs")] == [
         ["+1.00", "+5.00"],
@@ -206,7 +217,7 @@ def test_the_pages_have_the_committed_gains(number, claim, name):
     results = ROOT / "results"
     baseline, al_dsgd = (final_accuracies(results, KEYS[each], 200) for each in (number - 1, number))
     gain = f"{float(sum(al_dsgd) - sum(baseline)) / 8:+.2f}"
-    assert gain in CLAIMS[claim].judge(results).evidence
+    assert gain in judged(claim, results).evidence
     assert Numbers(results).text(name) == gain
 
 

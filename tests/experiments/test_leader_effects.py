@@ -8,8 +8,11 @@ import pytest
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import verdict
 from experiments.report.paper import batchnorm
-from experiments.report.paper.leader_effects import find_effects
+from experiments.report.paper.leader_effects import count_verdicts, find_effects
 from experiments.running.configuration import from_record
+from experiments.settings import MID
+from figures.report.leader_effects import draw
+from tests.helpers.made_up_runs import write_run
 
 ROOT = Path(__file__).parents[2]
 
@@ -22,7 +25,7 @@ def effects():
 def test_every_run_with_a_twin_without_leaders_is_shown_once(effects):
     runs = {run.key: run for run in RunStore(ROOT / "results").runs() if run.config["dataset"].startswith("cifar")}
     expected = []
-    for run in (run for run in runs.values() if run.key not in batchnorm.KEYS):  # which repeat published.mid
+    for run in (run for run in runs.values() if run.key not in batchnorm.KEYS):  # which repeat recorded runs
         if run.config["method"] == "aldsgd" and not run.config.get("validation"):
             if twin := runs.get(from_record(run.config).but(method=run.config["core"]).key):
                 expected.append(run.final["worst_accuracy"] - twin.final["worst_accuracy"])
@@ -40,3 +43,12 @@ def test_the_committed_figure_has_the_current_values_under_distinct_names(effect
     data = pd.read_csv(ROOT / "figures/generated/leader_effects.source.csv")
     means = data.groupby(["comparison", "method"])["value"].mean()
     assert sorted(means) == pytest.approx(sorted(100 * effect.interval.mean for effect in effects))
+
+
+def test_a_comparison_with_a_diverged_run_is_neither_better_nor_worse(tmp_path):
+    for seed in range(5):
+        write_run(tmp_path, MID.but(method="dpsgd", seed=seed), [0.5] * 8)
+        write_run(tmp_path, MID.but(method="aldsgd", seed=seed), [0.6 + seed / 100] * 8, diverged=seed == 4)
+    assert count_verdicts(tmp_path) == "better in 0 and worse in 0 of 1 (1 with a diverged run)"
+    draw(tmp_path, tmp_path)
+    assert pd.read_csv(tmp_path / "leader_effects.source.csv")["value"].isna().tolist() == [False] * 4 + [True]

@@ -7,7 +7,7 @@ import pytest
 from scipy import stats
 
 from experiments.report.claims import measure_bytes, measure_sparse_gain
-from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE
+from experiments.report.evaluations import ON_MATCHA, ONE, THREE, load_points
 from tests.helpers.second import last, read, series
 
 RESULTS = Path(__file__).parents[2] / "results"
@@ -22,7 +22,7 @@ def ends(values: pd.Series) -> tuple[float, float]:
 @pytest.mark.long
 def test_bytes_to_the_target_as_by_hand():
     """The target and what shall reach it are of the same images: all tests but the last."""
-    runs = read(RESULTS, "communication").query("condition == 'own rates' and graph == 'paper:53.8'")
+    runs = read(RESULTS, "communication_extended").query("condition == 'own rates' and graph == 'paper:53.8'")
     assert (runs["interim_images"] < 10_000).all()
     plain = dict(method="dpsgd", graphs=1)
     during = series(runs, lambda curve: curve.iloc[:-1], **plain)
@@ -32,7 +32,7 @@ def test_bytes_to_the_target_as_by_hand():
         curves = series(runs, lambda curve: curve.iloc[:-1], **method)
         return curves.map(lambda curve: curve.loc[curve["mean_accuracy"] >= target, "logical_bytes"].min())
 
-    shown = {measure.what: measure for measure in measure_bytes(RESULTS)}
+    shown = {measure.what: measure for measure in measure_bytes(load_points(RESULTS, "communication_extended"))}
     assert {THREE, ONE, ON_MATCHA} <= set(shown)
     for name, core, graphs in ((THREE, "dpsgd", 3), (ONE, "dpsgd", 1), (ON_MATCHA, "matcha", 1)):
         ours = spent(method="aldsgd", core=core, graphs=graphs)
@@ -45,13 +45,13 @@ def test_bytes_to_the_target_as_by_hand():
 
 @pytest.mark.long
 def test_gains_of_leaders_on_sparse_and_dense_graphs_as_by_hand():
-    cells, worst = read(RESULTS, "sparsity").query("graphs == 3"), last("worst_accuracy")
+    cells, worst = read(RESULTS, "sparsity_extended").query("graphs == 3"), last("worst_accuracy")
     gains = {
         level: series(cells, worst, graph=f"paper:{level}", method="aldsgd")
         - series(cells, worst, graph=f"paper:{level}", method="dpsgd")
         for level in ("38.5", "100")
     }
-    difference, *each = measure_sparse_gain(RESULTS)
+    difference, *each = measure_sparse_gain(load_points(RESULTS, "sparsity_extended"))
     assert (difference.real.mean, difference.real.half_width) == pytest.approx(ends(gains["38.5"] - gains["100"]))
     assert difference.gain.mean == pytest.approx(gains["38.5"].mean())
     shown = {measure.what: measure.real for measure in each}

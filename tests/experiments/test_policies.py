@@ -6,11 +6,11 @@ from scipy import stats
 
 import paper_tables
 from aldsgd.records.listings import write_experiment
-from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments.shared.rates import OWN_RATES
 from experiments.studies.extended.final_accuracy import batchnorm
+from tests.helpers.made_up_runs import write_curve
 
 WHICH = ("worst", "mean", "best", "averaged")
 
@@ -18,7 +18,7 @@ WHICH = ("worst", "mean", "best", "averaged")
 def made_up(root, also: tuple[str, ...]) -> np.ndarray:
     """Five runs of one method; (seed, policy, of ``WHICH``), the run's own policy first."""
     values = np.random.default_rng(3).uniform(0.6, 0.8, (5, 3, 4))
-    store, runs = RunStore(root), []
+    runs = []
     for seed, of_run in enumerate(values):
         config = {"dataset": "cifar10", "model": "cnn", "workers": 8, "graph": "ring", "epochs": 1, "lr": 0.1,
                   "bn_images": 512, "seed": seed, **VARIANTS["D-PSGD"].changes}  # fmt: skip
@@ -27,11 +27,9 @@ def made_up(root, also: tuple[str, ...]) -> np.ndarray:
                "modelled_compute_s": 1.0, "modelled_communication_s": 1.0}  # fmt: skip
         for policy, found in zip(("", *(f"{name}_" for name in also)), of_run, strict=False):
             row |= {f"{policy}{which}_accuracy": value for which, value in zip(WHICH, found, strict=True)}
-        with store.writer(config, {}, ("accuracy",), also) as writer:
-            writer.append([row])
-            writer.finish()
+        write_curve(root, config, [row], also)
         runs.append(("D-PSGD, own rate", seed, config))
-    write_experiment(root, "final_accuracy", "mid", runs, {"D-PSGD, own rate": OWN_RATES})
+    write_experiment(root, "final_accuracy_extended", "mid", runs, {"D-PSGD, own rate": OWN_RATES})
     return values
 
 

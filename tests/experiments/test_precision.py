@@ -2,15 +2,12 @@
 
 import pytest
 
-from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, sparsity
 from experiments.cli.paper_plan import grid
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
-from experiments.report import captions
+from experiments.report.paper.full_size import MAIN, TRIALS, FullSizeRuns
 from experiments.report.paper.leader_effects import find_effects
-from experiments.report.paper.main_seeds import CONFIGS, MainSeeds
-from experiments.study.listed import results_of
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -44,7 +41,7 @@ def test_naming_float32_changes_nothing():
 @pytest.fixture
 def mixed(tmp_path):
     """Seed 0 in both precisions, and seed 1 in bf16 alone."""
-    for config in CONFIGS.values():
+    for config in (TRIALS[name].config for name in MAIN):
         write_run(tmp_path, config, [0.9] * 8)
         for seed in (0, 1):
             write_run(tmp_path, config.but(precision="bf16", seed=seed), [0.8] * 8)
@@ -52,7 +49,7 @@ def mixed(tmp_path):
 
 
 def test_seeds_of_another_precision_stay_out_of_the_verdicts_and_the_comparisons(mixed):
-    assert MainSeeds.load(mixed).complete_seeds == [0]
+    assert FullSizeRuns.load(mixed).seeds(*MAIN) == [0]
     assert {effect.label.endswith("bf16"): list(effect.gains) for effect in find_effects(mixed)} == {
         False: [0],
         True: [0, 1],
@@ -69,11 +66,3 @@ def test_a_table_has_one_precision_and_its_captions_name_it(mixed):
     assert "-10.00" in effect and "in float32 and bf16" in " ".join(effect.split())
     names = [path for path in mixed.glob("*precision_bf16*") if path.suffix in (".txt", ".tex")]
     assert len(names) == 6 and all("bf16" in path.read_text(encoding="utf-8").partition("Setting")[2] for path in names)
-
-
-def test_the_captions_of_other_tables_name_it_too(mixed):
-    for precision, is_named in (("float32", False), ("bf16", True)):
-        results = results_of([("run", 0, RunStore(mixed).find(CONFIGS["baseline"].but(precision=precision).key))])
-        assert [precision in text for text in (captions.setting(results), captions.trained_on(results))] == [
-            is_named
-        ] * 2

@@ -9,7 +9,6 @@ from scipy import stats
 
 import paper_tables
 from aldsgd.records.listings import write_experiment
-from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Estimate
 from baselines.discovery import VARIANTS
@@ -27,6 +26,7 @@ from experiments.report.primary_comparisons import (
 )
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import TWICE
+from tests.helpers.made_up_runs import write_curve
 from tests.helpers.second import area, last, read, series
 
 pytestmark = pytest.mark.long
@@ -42,25 +42,24 @@ def config_of(label: str, seed: int, **changes) -> dict:
     return {**base, **VARIANTS[label].changes, "lr": 0.1 + len(label) / 100, "seed": seed, **changes}
 
 
-def write_run(store: RunStore, config: dict, draws, epochs: int) -> None:
+def write_run(root: Path, config: dict, draws, epochs: int) -> None:
     """A made-up run: accuracies that grow, bytes that differ by method and seed."""
     spent = draws.integers(80, 120) * 10**5 * (1 + (config["method"] == "dpsgd"))
-    with store.writer(config, {}) as writer:
-        for epoch in range(1, epochs + 1):
-            worst, mean, averaged = np.sort(draws.uniform(0.4, 0.8, 3) * epoch / epochs)
-            writer.append([{
-                "epoch": epoch, "step": epoch, "worst_accuracy": worst, "mean_accuracy": mean, "best_accuracy": 0.99,
-                "averaged_accuracy": averaged, "consensus_distance": 1.0, "logical_bytes": int(spent * epoch),
-                "rounds": 1, "modelled_compute_s": 1.0, "modelled_communication_s": 1.0, "train_loss": 1.0,
-            }])  # fmt: skip
-        writer.finish()
+    rows = []
+    for epoch in range(1, epochs + 1):
+        worst, mean, averaged = np.sort(draws.uniform(0.4, 0.8, 3) * epoch / epochs)
+        accuracies = {"worst_accuracy": worst, "mean_accuracy": mean, "averaged_accuracy": averaged}
+        rows.append({"epoch": epoch, "logical_bytes": int(spent * epoch), **accuracies})
+    write_curve(root, config, rows)
 
 
 @pytest.fixture(scope="module")
 def made_up(tmp_path_factory) -> Path:
     root, draws = tmp_path_factory.mktemp("mid"), np.random.default_rng(11)
-    listed: dict[str, list] = {name: [] for name in ("final_accuracy", "convergence", "communication", "momentum")}
-    conditions: dict[str, dict[str, str]] = {name: {} for name in (*listed, "sparsity")}
+    listed: dict[str, list] = {
+        name: [] for name in ("final_accuracy_extended", "convergence_extended", "communication_extended", "momentum")
+    }
+    conditions: dict[str, dict[str, str]] = {name: {} for name in (*listed, "sparsity_extended")}
     cells = []
     for seed in range(5):
         for label in MAIN:
@@ -69,32 +68,31 @@ def made_up(tmp_path_factory) -> Path:
                 conditions[name][label] = OWN_RATES
         # The same methods under another condition, which must not be taken for these.
         for label in MAIN:
-            listed["final_accuracy"].append((f"{label}, shared", seed, config_of(label, seed, lr=0.7)))
-            conditions["final_accuracy"][f"{label}, shared"] = "D-PSGD's rate"
-        listed["communication"].append(("MATCHA, twice", seed, config_of("MATCHA", seed, epochs=8)))
-        conditions["communication"]["MATCHA, twice"] = TWICE
+            listed["final_accuracy_extended"].append((f"{label}, shared", seed, config_of(label, seed, lr=0.7)))
+            conditions["final_accuracy_extended"][f"{label}, shared"] = "D-PSGD's rate"
+        listed["communication_extended"].append(("MATCHA, twice", seed, config_of("MATCHA", seed, epochs=8)))
+        conditions["communication_extended"]["MATCHA, twice"] = TWICE
         for level in ("100", "38.5"):
             for graphs in (1, 3):
                 for label in GOSSIP:
                     changes = dict(graph=f"paper:{level}", graphs=graphs, lr=0.1 * graphs)
                     cells.append((f"{label}, {graphs}, {level}", seed, config_of(label, seed, **changes)))
-                    conditions["sparsity"][f"{label}, {graphs}, {level}"] = level
-    listed["sparsity"] = cells
+                    conditions["sparsity_extended"][f"{label}, {graphs}, {level}"] = level
+    listed["sparsity_extended"] = cells
     # As first made: the same comparisons in one experiment, at other rates.
-    conditions["half_rates"] = {label: OWN_RATES for label in MAIN} | conditions["sparsity"]
+    conditions["half_rates"] = {label: OWN_RATES for label in MAIN} | conditions["sparsity_extended"]
     half = [(label, seed, config_of(label, seed, made="half")) for seed in range(5) for label in MAIN]
     listed["half_rates"] = half + [(label, seed, config | {"lr": config["lr"] / 2}) for label, seed, config in cells]
-    store = RunStore(root)
     for name, runs in listed.items():
         for label, _, config in runs:
-            write_run(store, config, draws, 8 if label == "MATCHA, twice" else 4)
+            write_run(root, config, draws, 8 if label == "MATCHA, twice" else 4)
         write_experiment(root, name, "mid", runs, conditions[name])
     return root
 
 
 def by_hand(root: Path) -> dict[str, tuple[float, float, float, float]]:
     """name -> (difference, lower and upper end, p), of what has five seeds in preset mid."""
-    found, measured = {}, {name for name, runs in needed(root).items() if runs.preset == "mid"}
+    found, measured = {}, {name for name, points in needed(root).items() if len(points)}
 
     def compare(name: str, ours: pd.Series, theirs: pd.Series) -> None:
         differences = (ours - theirs).dropna()
@@ -107,14 +105,14 @@ def by_hand(root: Path) -> dict[str, tuple[float, float, float, float]]:
     plain, matcha = dict(method="dpsgd", graphs=1), dict(method="matcha", graphs=1)
     worst = last("worst_accuracy")
     if "final_accuracy" in measured:
-        final = read(root, "final_accuracy").query("condition == 'own rates'")
+        final = read(root, "final_accuracy_extended").query("condition == 'own rates'")
         averaged = last("averaged_accuracy")
         compare("P1", series(final, averaged, **three), series(final, averaged, **plain))
         compare("P2", series(final, worst, **three), series(final, worst, **plain))
         compare("P3", series(final, worst, **one), series(final, worst, **plain))
         compare("P4", series(final, worst, method="aldsgd", core="matcha"), series(final, worst, **matcha))
     if "sparsity" in measured:
-        cells = read(root, "sparsity").query("graphs == 3")
+        cells = read(root, "sparsity_extended").query("graphs == 3")
         gain = {
             level: series(cells, worst, graph=f"paper:{level}", method="aldsgd")
             - series(cells, worst, graph=f"paper:{level}", method="dpsgd")
@@ -122,7 +120,7 @@ def by_hand(root: Path) -> dict[str, tuple[float, float, float, float]]:
         }
         compare("P5", gain["38.5"], gain["100"])
     if "communication" in measured:
-        bytes_ = read(root, "communication")
+        bytes_ = read(root, "communication_extended")
         ours = series(bytes_.query("condition == 'own rates'"), lambda curve: curve, **three)
         theirs = series(bytes_.query("condition == 'twice the epochs'"), lambda curve: curve, **matcha)
         pairs = {seed: [] for seed in {*ours.index} & {*theirs.index}}
@@ -137,7 +135,7 @@ def by_hand(root: Path) -> dict[str, tuple[float, float, float, float]]:
                 values.append(low["mean_accuracy"] + share * (high["mean_accuracy"] - low["mean_accuracy"]))
         compare("P6", *(pd.Series({seed: pair[k] for seed, pair in pairs.items()}, dtype=float) for k in (0, 1)))
     if "convergence" in measured:
-        sooner = read(root, "convergence")
+        sooner = read(root, "convergence_extended")
         compare("P7", series(sooner, area, **three), series(sooner, area, **plain))
     if "momentum" in measured:
         modern = read(root, "momentum").query("condition == 'own rates'")
@@ -185,7 +183,7 @@ def test_the_comparison_under_momentum_is_told_as_it_is_and_as_it_was_first_made
 
 
 def test_the_curves_at_one_rate_are_compared_as_by_hand():
-    shared = read(ROOT / "results", "final_accuracy").query('condition == "D-PSGD\'s rate"')
+    shared = read(ROOT / "results", "final_accuracy_extended").query('condition == "D-PSGD\'s rate"')
     ours, plain = dict(method="aldsgd", core="dpsgd", graphs=3), dict(method="dpsgd", graphs=1)
     differences = 100 * (series(shared, area, **ours) - series(shared, area, **plain))
     assert len(differences) == 5
@@ -210,7 +208,7 @@ def test_the_comparisons_as_first_made_stand_beside_those_of_now(made_up):
     rows, primary_rows = then_and_now(made_up).rows, primary(made_up).rows
     assert [text.split(":")[0] for text in rows["comparison"]] == ["P1", "P2", "P3", "P4", "P5", "P7"]
     kept = primary_rows[~primary_rows["comparison"].str.match("P6|P8")]
-    for ours, theirs in (("as they stand", "difference (points)"), ("verdict", "verdict")):
+    for ours, theirs in (("tuned on all epochs", "difference (points)"), ("verdict", "verdict")):
         assert rows[ours].map(str).tolist() == kept[theirs].map(str).tolist()
     half, worst = read(made_up, "half_rates"), last("worst_accuracy")
     main = half.query("condition == 'own rates'")
@@ -218,16 +216,16 @@ def test_the_comparisons_as_first_made_stand_beside_those_of_now(made_up):
     p2 = series(main, worst, **three) - series(main, worst, **plain)
     cells = [half.query(f"condition == '{level}' and graphs == 3") for level in ("38.5", "100")]
     gains = [series(each, worst, method="aldsgd") - series(each, worst, method="dpsgd") for each in cells]
-    then = dict(zip((text[:2] for text in rows["comparison"]), rows["at rates of half the epochs"], strict=True))
+    then = dict(zip((text[:2] for text in rows["comparison"]), rows["tuned on half the epochs"], strict=True))
     assert then["P2"].value.mean == pytest.approx(100 * p2.mean())
     assert then["P5"].value.mean == pytest.approx(100 * (gains[0] - gains[1]).mean())
 
 
 def test_what_is_not_measured_counts_in_the_correction(tmp_path):
-    draws, store = np.random.default_rng(2), RunStore(tmp_path)
+    draws = np.random.default_rng(2)
     runs = [(label, seed, config_of(label, seed)) for seed in range(5) for label in ("D-PSGD", "AL-DSGD, three graphs")]
     for _, _, config in runs:
-        write_run(store, config, draws, 2)
+        write_run(tmp_path, config, draws, 2)
     write_experiment(tmp_path, "momentum", "mid", runs, dict.fromkeys(("D-PSGD", "AL-DSGD, three graphs"), OWN_RATES))
     results = decisions(needed(tmp_path))
     adjusted = {name: one.p for name, one in results.items() if one.p is not None}
@@ -236,6 +234,7 @@ def test_what_is_not_measured_counts_in_the_correction(tmp_path):
     p = stats.ttest_rel(series(ours, last("worst_accuracy")), series(plain, last("worst_accuracy"))).pvalue
     assert adjusted["P8"] == pytest.approx(min(1.0, 8 * p))
     assert word(None, None) == "not measured"
+    assert word(Interval(np.nan, np.nan, 5), np.nan) == "diverged"
 
 
 def test_a_difference_that_one_rate_does_not_show_is_said_so():
@@ -248,7 +247,7 @@ def test_a_difference_that_one_rate_does_not_show_is_said_so():
 
 
 def test_the_comparison_at_one_rate_is_that_of_the_shared_runs():
-    shared = read(ROOT / "results", "final_accuracy").query('condition == "D-PSGD\'s rate"')
+    shared = read(ROOT / "results", "final_accuracy_extended").query('condition == "D-PSGD\'s rate"')
     ours, plain = dict(method="aldsgd", core="dpsgd", graphs=3), dict(method="dpsgd", graphs=1)
     differences = series(shared, area, **ours) - series(shared, area, **plain)
     found = gain_at_one_rate(needed(ROOT / "results"))

@@ -14,14 +14,16 @@ import pytest
 from scipy import stats
 
 import paper_tables
-from aldsgd.records.listings import lists, write_experiment
+from aldsgd.logs import final_values
+from aldsgd.records.listings import MissingRuns, lists, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import equal_rates
-from experiments.report.runs import Experiment, experiment
 from experiments.shared.rates import OWN_RATES
 from experiments.studies.extended import final_accuracy, main_result
 from experiments.studies.extended.final_accuracy import headline
+from experiments.study.catalogue import load_log
+from tests.helpers.made_up_runs import write_curve
 from tests.helpers.second import listing, read, records
 
 ROOT = Path(__file__).parents[2]
@@ -34,7 +36,7 @@ CELLS = PLAIN_1, LED_1, PLAIN_2, LED_2 = [
 def listed(root: Path, preset: str, seeds=range(5)) -> list:
     """The list of the experiment, written to ``root``."""
     entries = [(la, s, c.record()) for s in seeds for la, c, *_ in main_result.configurations(preset, s)]
-    write_experiment(root, "published", preset, entries)
+    write_experiment(root, "main_result_extended", preset, entries)
     return entries
 
 
@@ -58,7 +60,7 @@ def made_up(root: Path, leaders=0.0, preset="mid", seeds=5, alone=0.0, second=0.
     return root
 
 
-def from_csvs(root: Path, name: str = "published") -> pd.DataFrame:
+def from_csvs(root: Path, name: str = "main_result_extended") -> pd.DataFrame:
     """A row per run, from the logs of its workers at the last epoch: worst, mean, the pair and the six, in percent."""
     rows = []
     for _, run in read(root, name).iterrows():
@@ -89,7 +91,7 @@ def committed(root: Path) -> Path:
 
 
 STORES = [made_up, recorded_cpu]
-if listing(ROOT / "results", "published")["runs"]:
+if listing(ROOT / "results", "main_result_extended")["runs"]:
     STORES.append(committed)
 
 
@@ -97,7 +99,7 @@ if listing(ROOT / "results", "published")["runs"]:
 @pytest.mark.parametrize("store", STORES)
 def test_pandas_and_scipy_find_the_same_differences_and_verdict(store, tmp_path):
     root = store(tmp_path)
-    ends, table = from_csvs(root), paper_tables.table("published", root)
+    ends, table = from_csvs(root), paper_tables.table("main_result_extended", root)
     rotation = gained(ends, PLAIN_2, PLAIN_1)
     leaders = gained(ends, LED_2, PLAIN_2)
     alone = gained(ends, LED_1, PLAIN_1)
@@ -158,7 +160,10 @@ def test_the_rule_is_the_one_that_was_written_before_the_runs():
 @pytest.mark.parametrize(("leaders", "word"), [(0.0, "confirmed"), (0.04, "refuted"), (0.015, "undecided")])
 def test_the_caption_follows_the_verdict(tmp_path, leaders, word):
     root = made_up(tmp_path, leaders=leaders)
-    assert f"is {word} by the pre-registered rule: rotation adds +5." in paper_tables.table("published", root).caption
+    assert (
+        f"is {word} by the pre-registered rule: rotation adds +5."
+        in paper_tables.table("main_result_extended", root).caption
+    )
 
 
 @pytest.mark.parametrize(
@@ -176,8 +181,8 @@ def test_the_rule_at_the_length_of_the_paper(tmp_path, alone, seeds, words):
     root = made_up(tmp_path, preset="long", seeds=seeds, alone=alone)
     ends = from_csvs(root)
     a, b = (ends.loc[cell, "worst"].sort_index() for cell in (LED_1, PLAIN_1))
-    said = main_result.long_verdicts(Experiment(root, "published"))
-    assert words in said and f" {(a - b).mean():+.2f}" in said and said in paper_tables.table("published", root).caption
+    said = paper_tables.table("main_result_extended", root).caption.partition("On graph A, leaders add")[2]
+    assert words in said and f" {(a - b).mean():+.2f}" in said
     if seeds == 3:
         low, high = stats.ttest_rel(a, b).confidence_interval(0.95)
         assert (low > 1.5, high < 1.5) == ("refuted" in words, "cannot" in words)
@@ -187,7 +192,7 @@ def test_the_rule_at_the_length_of_the_paper(tmp_path, alone, seeds, words):
 def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, too_little):
     """Below 2.4 points it is no reason for the published gain."""
     root = made_up(tmp_path, preset="long", seeds=1, second=second)
-    ends, said = from_csvs(root).droplevel("seed"), paper_tables.table("published", root).caption
+    ends, said = from_csvs(root).droplevel("seed"), paper_tables.table("main_result_extended", root).caption
     assert f" {ends.loc[PLAIN_2, 'worst'] - ends.loc[PLAIN_1, 'worst']:+.2f} points" in said
     assert ("too little" in said) == too_little
 
@@ -196,33 +201,26 @@ def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
     """docs/report.md says in words: above the rule's bar, but not with the cost of leaders; all workers gain."""
     ends = {}
     configs = records(ROOT / "results")
-    log = pd.read_csv(ROOT / "results" / "experiments" / "published.long.csv")
+    log = pd.read_csv(ROOT / "results" / "experiments" / "main_result_extended.long.csv")
     for key, last in log.query("epoch == 200 and worker >= 0").groupby("key"):
         config = configs[key]["config"]
         ends[config["method"] == "aldsgd", config["graphs"]] = 100 * last.set_index("worker")["test_accuracy"]
     gain, cost = ends[False, 2].min() - ends[False, 1].min(), ends[False, 1].min() - ends[True, 1].min()
     assert gain - cost < 2.4 < gain and (ends[False, 2] > ends[False, 1]).all()
-    assert f"a second graph adds {gain:+.2f} points." in paper_tables.table("published.long", ROOT / "results").caption
-
-
-def test_without_long_runs_nothing_is_said_of_them(tmp_path):
-    assert main_result.long_verdicts(experiment(tmp_path, "published.long")) == ""
-    assert headline(experiment(tmp_path, "final_accuracy.long")) == ""
+    assert (
+        f"a second graph adds {gain:+.2f} points."
+        in paper_tables.table("main_result_extended.long", ROOT / "results").caption
+    )
 
 
 def headline_runs(root: Path, gain: float, seeds: int) -> Path:
     """Preset long of ``final_accuracy``: AL-DSGD's worst worker gains so much (a fraction), up to 0.002 by the seed."""
     entries = [(la, s, c.record()) for s in range(3) for la, c, *_ in final_accuracy.configurations("long", s)]
-    write_experiment(root, "final_accuracy", "long", entries)
+    write_experiment(root, "final_accuracy_extended", "long", entries)
     for label, seed, config in entries:
         if seed < seeds:
             ends = {"worst_accuracy": 0.8 + (gain + 0.002 * (seed - 1)) * (label == "AL-DSGD, three graphs")}
-            rest = dict.fromkeys(("mean_accuracy", "best_accuracy", "averaged_accuracy"), 0.9)
-            with RunStore(root).writer(config, {}) as writer:
-                writer.append(
-                    [{"epoch": 200, "step": 1, "logical_bytes": 1, "consensus_distance": 1.0, **ends, **rest}]
-                )
-                writer.finish()
+            write_curve(root, config, [{"epoch": 200, "mean_accuracy": 0.9, **ends}])
     return root
 
 
@@ -239,16 +237,16 @@ def headline_runs(root: Path, gain: float, seeds: int) -> Path:
 def test_the_headline_follows_its_rule(tmp_path, gain, seeds, word, words):
     """Worked out again with SciPy from the CSVs; the table has the sentence, too."""
     root = headline_runs(tmp_path, gain, seeds)
-    runs = read(root, "final_accuracy").query("method != 'dpsgd' or graphs == 1")
+    runs = read(root, "final_accuracy_extended").query("method != 'dpsgd' or graphs == 1")
     ends = {name: own.set_index("seed")["log"].map(lambda log: 100 * log["worst_accuracy"].iloc[-1])
             for name, own in runs.groupby("method")}  # fmt: skip
     low, high = stats.ttest_rel(ends["aldsgd"], ends["dpsgd"]).confidence_interval(0.95)
     if seeds == 3:
         assert word == ("above" if low > 1.5 else "below" if high < 1.5 else "open")
         assert (low <= 5.5 <= high) == ("lies in" in words)
-    said = headline(Experiment(root, "final_accuracy"))
+    said = headline(load_log("final_accuracy_extended", root))
     assert words in said and f"{(low + high) / 2:+.2f}" in said
-    assert said in paper_tables.table("final_accuracy", root).caption
+    assert said in paper_tables.table("final_accuracy_extended", root).caption
 
 
 def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_the_workers():
@@ -278,10 +276,10 @@ def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_th
 def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
     """A list of preset long beside the packed ones of preset mid."""
     shutil.copytree(ROOT / "results" / "experiments", tmp_path / "experiments")
-    (tmp_path / "experiments" / "final_accuracy.json").unlink()
+    (tmp_path / "experiments" / "final_accuracy_extended.json").unlink()
     before = paper_tables.table("gain", tmp_path).text
     headline_runs(tmp_path, 0.05, 3)
-    assert [*lists(tmp_path, "final_accuracy")] == ["cpu", "long", "mid"]
+    assert [*lists(tmp_path, "final_accuracy_extended")] == ["cpu", "long", "mid"]
     head, claimed, long, *short = paper_tables.table("gain", tmp_path).text
     assert [head, claimed, *short] == before and [*long[1:3]] == ["200", "3"] and long[3].startswith("+5.00 ± ")
 
@@ -312,26 +310,28 @@ def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
     }.items():
         root = made_up(tmp_path / name, **changes)
         if name == "part":
-            Experiment(root, "published")[-1].run.csv.unlink()
-        assert "is not decided" in paper_tables.table("published", root).caption
+            load_log("main_result_extended", root)["run"].iloc[-1].csv.unlink()
+        assert "is not decided" in paper_tables.table("main_result_extended", root).caption
 
 
 def test_before_there_are_runs_the_table_names_the_command(tmp_path):
     write_experiment(tmp_path, "other", "smoke", [("D-PSGD", 0, {"method": "dpsgd"})])
-    assert "python -m experiments.main_result --preset mid" in paper_tables.table("published", tmp_path).caption
+    with pytest.raises(MissingRuns, match=r"experiments\.main_result .*--details"):
+        paper_tables.table("main_result_extended", tmp_path)
 
 
 def test_the_gain_table_of_the_report_is_of_paired_runs():
     """Each gain worked out again from the recorded ends of the main comparison, each method at its own rate."""
-    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("gain over plain gossip (points)")
+    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("AL-DSGD minus D-PSGD (points)")
     rows = rows[rows.pop("epochs").map(str) != "200"].drop(columns="seeds")
-    ends = Experiment(ROOT / "results", "final_accuracy").under(OWN_RATES).frame.pivot(index="seed", columns="variant")
+    ends = final_values(load_log("final_accuracy_extended", ROOT / "results")).query(f"comparison == {OWN_RATES!r}")
+    ends = ends.assign(label=ends["label"].str.removesuffix(", own rate")).pivot(index="seed", columns="label")
     for text, theirs in zip(rows.index[1:], ("D-PSGD", "D-PSGD, three graphs"), strict=True):
         for title, column in {"worst worker": "worst", "averaged model": "averaged"}.items():
             test = stats.ttest_rel(ends[column, "AL-DSGD, three graphs"], ends[column, theirs])
             found = rows.at[text, title].value
             assert (found.low, found.high) == pytest.approx([100 * end for end in test.confidence_interval(0.95)])
-    assert rows.loc["published"].tolist() == ["+5.8", "+2.1"]
+    assert rows.iloc[0].tolist() == ["+5.8", "+2.1"]
 
 
 def test_the_public_log_has_its_source():
@@ -345,9 +345,9 @@ def test_the_public_log_has_its_source():
 
 
 def test_the_short_tables_of_the_readme_and_the_report_follow_from_the_logs():
-    ends = from_csvs(ROOT / "results", "published.mid")
+    ends = from_csvs(ROOT / "results", "main_result_extended.mid")
     gains = paper_tables.table("main_gains", ROOT / "results")
-    gain = gains.cell("small ResNet, 20 epochs, control (no leaders)", "worst worker").value
+    gain = gains.cell("small ResNet, 20 epochs, authors' D-PSGD (control)", "worst worker").value
     test = stats.ttest_rel(ends.loc[PLAIN_2, "worst"], ends.loc[PLAIN_1, "worst"])
     assert (gain.low, gain.high) == pytest.approx(tuple(test.confidence_interval()))
 
@@ -359,16 +359,21 @@ def network_rows(name):
 
 
 def test_the_gain_of_the_averaged_model_follows_from_the_logs():
-    ends = 100 * network_rows("published.mid").query("epoch == 20").set_index(["label", "seed"])["averaged_accuracy"]
+    ends = (
+        100
+        * network_rows("main_result_extended.mid")
+        .query("epoch == 20")
+        .set_index(["label", "seed"])["averaged_accuracy"]
+    )
     gains = ends["AL-DSGD on released schedule, graphs A and B"] - ends["D-PSGD (released schedule), graph A"]
     table = paper_tables.table("main_averaged", ROOT / "results")
-    shown = table.cell("small ResNet, 20 epochs, AL-DSGD", "averaged model").value
+    shown = table.cell("small ResNet, 20 epochs, AL-DSGD on authors' D-PSGD", "averaged model").value
     assert (shown.low, shown.high) == pytest.approx(tuple(stats.ttest_1samp(gains, 0).confidence_interval()))
 
 
 #: The rows of the table `equal_rates`: the packed log, and the labels of AL-DSGD and of D-PSGD in it.
 EQUAL_RATES = [
-    ("final_accuracy.mid", "AL-DSGD, three graphs, D-PSGD's rate", "D-PSGD, three graphs, D-PSGD's rate"),
+    ("final_accuracy_extended.mid", "AL-DSGD, three graphs, D-PSGD's rate", "D-PSGD, three graphs, D-PSGD's rate"),
     ("doubts.mid", "AL-DSGD, three graphs, rate 0.8", "D-PSGD, three graphs"),
     ("doubts.mid", "AL-DSGD, three graphs", "D-PSGD, three graphs, rate 1.6"),
     ("doubts.mid", "AL-DSGD, three graphs, printed order", "D-PSGD, three graphs"),
@@ -383,7 +388,10 @@ def speeds_in(log):
 
 
 def test_the_comparisons_at_equal_learning_rates_follow_from_the_logs():
-    target = 0.95 * network_rows("communication.mid").query("label == 'D-PSGD' and epoch == 19")["mean_accuracy"].mean()
+    target = (
+        0.95
+        * network_rows("communication_extended.mid").query("label == 'D-PSGD' and epoch == 19")["mean_accuracy"].mean()
+    )
     table = paper_tables.table("equal_rates", ROOT / "results")
     epochs_to_target = []
     for (log, al_dsgd, dpsgd), (_, row) in zip(EQUAL_RATES, table.rows.iterrows(), strict=True):
@@ -403,15 +411,14 @@ def test_the_comparisons_at_equal_learning_rates_follow_from_the_logs():
 
 
 def test_the_pairs_at_equal_learning_rates_share_their_graphs_and_learning_rate():
-    for _, al_dsgd, dpsgd in equal_rates._pairs(ROOT / "results"):
+    for _, al_dsgd, dpsgd in equal_rates.equal_rate_pairs(ROOT / "results"):
         for field in ("lr", "graph", "graphs", "epochs"):
-            assert len(al_dsgd.field(field)) == 1
-            assert al_dsgd.field(field) == dpsgd.field(field)
+            assert {*al_dsgd[field]} == {*dpsgd[field]} == {al_dsgd[field].iloc[0]}
 
 
 @pytest.mark.parametrize("variant", ["printed order", "weak leaders"])
 def test_dpsgd_at_a_lower_learning_rate_is_faster_than_the_gentler_variants(variant):
-    dpsgd = speeds_in("final_accuracy.mid")["D-PSGD, three graphs, D-PSGD's rate"]
+    dpsgd = speeds_in("final_accuracy_extended.mid")["D-PSGD, three graphs, D-PSGD's rate"]
     al_dsgd = speeds_in("doubts.mid")[f"AL-DSGD, three graphs, {variant}"]
     assert stats.ttest_1samp(dpsgd - al_dsgd, 0).confidence_interval().low > 0
 
@@ -419,8 +426,8 @@ def test_dpsgd_at_a_lower_learning_rate_is_faster_than_the_gentler_variants(vari
 def gains_in_the_search():
     """The worst worker's gain over D-PSGD for each of the gentler variants, by learning rate and number of epochs."""
     runs = pd.DataFrame(
-        {**entry.run.config, "worst": 100 * entry.run.final["worst_accuracy"]}
-        for entry in experiment(ROOT / "results", "own_rates.mid")
+        {**run.config, "worst": 100 * run.final["worst_accuracy"]}
+        for run in load_log("own_rates", ROOT / "results", "mid").drop_duplicates(["method", "seed"])["run"]
     ).query("model == 'resnet_small' and graphs == 3")
     runs = runs[runs["momentum"].isna()]
     baseline = runs.query("method == 'dpsgd'").set_index(["lr", "epochs"])["worst"]

@@ -7,7 +7,8 @@ import pytest
 from scipy import stats
 
 import paper_tables
-from experiments.report.runs import experiment
+from aldsgd.logs import final_values
+from experiments.study.catalogue import load_log
 
 RESULTS = Path(__file__).parents[2] / "results"
 METROPOLIS = "D-PSGD, Metropolis weights"
@@ -37,7 +38,7 @@ def test_no_gain_passes_the_preregistered_rule():
 
 
 def test_all_runs_of_the_replication_share_one_engine_and_one_clean_commit():
-    records = [entry.run.meta for entry in experiment(RESULTS, "replication.mid")]
+    records = [run.meta for run in final_values(load_log("replication", RESULTS, "mid", full=True))["run"]]
     assert len(records) == 40
     assert {record["extra"]["engine"] for record in records} == {"fused"}
     assert len({record["environment"]["commit"] for record in records}) == 1
@@ -53,11 +54,8 @@ def test_the_variants_are_slightly_less_accurate_with_fresh_seeds(variant):
 
 @pytest.mark.parametrize("label", ["D-PSGD", "AL-DSGD, three graphs"])
 def test_the_earlier_fused_engine_is_not_more_accurate_than_plain_torch(label):
-    runs = pd.DataFrame(
-        {"engine": run.meta["extra"]["engine"], "worst": run.final["worst_accuracy"]}
-        for run in experiment(RESULTS, "doubts.mid").of(label).row.runs.values()
-    )
-    by_engine = runs.groupby("engine")["worst"]
+    runs = final_values(load_log("doubts", RESULTS, "mid"))
+    by_engine = runs[runs["label"] == label].groupby("engine")["worst"]
     assert by_engine.count().to_dict() == {"fused": 5, "loop": 5}
     assert by_engine.mean()["fused"] <= by_engine.mean()["loop"]
 
