@@ -8,6 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pandas as pd
 
 from aldsgd.logs import over_workers
@@ -43,9 +44,9 @@ def load_points(root: Path, study: str, preset: str | None = None) -> pd.DataFra
 
 
 def select(points: pd.DataFrame, **fields: Any) -> pd.DataFrame:
-    for name, value in fields.items():
-        points = points[points[name] == value] if len(points) else points
-    return points
+    if points.empty:
+        return points
+    return points[np.logical_and.reduce([points[name].to_numpy() == value for name, value in fields.items()])]
 
 
 def values(points: pd.DataFrame, measure: str) -> dict[int, float]:
@@ -53,12 +54,15 @@ def values(points: pd.DataFrame, measure: str) -> dict[int, float]:
 
     Raises ConfigError if the points have several methods.
     """
-    runs = points.groupby("key")
+    is_last = ~points["key"].duplicated(keep="last").to_numpy()
     if measure == "area":
-        measured = points[points["on_curve"]].groupby("key")["mean"].mean(skipna=False)
+        areas = points["mean"][points["on_curve"]].groupby(points["key"]).mean(skipna=False)
+        measured = points["key"].map(areas)
     else:
-        measured = runs[measure].last(skipna=False)
-    return by_seed(zip(runs["seed"].first().tolist(), measured.astype(float).tolist(), strict=True))
+        measured = points[measure]
+    return by_seed(
+        zip(points["seed"].to_numpy()[is_last].tolist(), measured.to_numpy(float)[is_last].tolist(), strict=True)
+    )
 
 
 def difference(ours: pd.DataFrame, theirs: pd.DataFrame, measure: str) -> Interval | None:

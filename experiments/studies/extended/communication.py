@@ -9,7 +9,7 @@ import pandas as pd
 
 from aldsgd.graphs.links import Link
 from aldsgd.logs import RUN
-from aldsgd.tables.cells import Table
+from aldsgd.tables.cells import Estimate, Table
 from aldsgd.tables.means import Column
 from aldsgd.tables.paired import Measure
 from experiments.report.evaluations import evaluations
@@ -89,8 +89,12 @@ def table(log: pd.DataFrame) -> Table:
         "all-reduce sends 2(n - 1) = 14 and gossip on a ring sends 16. The target is 95 % of the accuracy that "
         "D-PSGD's mean worker reaches on the same graph, on the samples that are evaluated during training. Epochs, "
         "MB and modelled seconds are counted up to the first evaluation at which the mean worker reaches the "
-        "target, and averaged over seeds. The modelled computation takes 10 ms per step."
+        "target, and averaged over seeds. A dash means that some seed does not reach it. The modelled computation "
+        "takes 10 ms per step."
     )
-    return by_label(measures, note, plotted=("MB to the target", "models per step", [*costs][2]), explain_unit=False)(
-        log
+    plotted = "MB to the target", "models per step", [*costs][2]
+    shown = by_label(measures, note, plotted=plotted, explain_unit=False)(log)
+    # One column already counts the seeds that miss the target.
+    return shown._replace(
+        rows=shown.rows.map(lambda cell: Estimate(None, missing="-") if "miss" in str(cell) else cell)
     )
