@@ -30,6 +30,7 @@ PARTS = (
     "The leaders are the neighbours with the lowest loss and the highest degree. They act through averaging weights "
     "and through a pull after the averaging. Rotation gives a method three graphs instead of graph A."
 )
+NO_PARTS = "No run with a single part of AL-DSGD is recorded in this setting, so nothing is ablated yet."
 ROW = ["block", "method"]
 
 
@@ -67,7 +68,8 @@ def plot(log: pd.DataFrame, notes: str = "") -> Figure:
     style.key(figure, handles)
 
     frame = pd.concat([accuracies.assign(panel="a"), pd.concat([gains, repeated]).assign(panel="b")])
-    parts = PARTS if log["method"].str.endswith(" only").any() else ""
+    has_parts = values.whole(log)["method"].str.contains(" only").any()
+    parts = PARTS if has_parts else NO_PARTS * (log["study"].iloc[0] == "ablation")
     notes = notes or panels.explain_methods(log)
     return panels.finish(figure, log, frame, SUBJECT, SECOND_SET * (len(repeated) > 0), notes, parts)
 

@@ -20,6 +20,7 @@ from baselines.discovery import VARIANTS
 from experiments.report.study_table import study_runs
 from experiments.study.catalogue import load_log
 from figures import all as all_figures
+from figures import compare
 from tests.helpers.recorded_tables import ROOT, learning_curves, network_row, record
 
 
