@@ -4,8 +4,8 @@ import pandas as pd
 from matplotlib.figure import Figure
 from matplotlib.ticker import EngFormatter
 
-from aldsgd.plots import palette, style
-from aldsgd.plots.curves import plot_curves
+from aldsgd.plots import style
+from aldsgd.plots.curves import looks_of, plot_curves
 from aldsgd.tables.curves import EVALUATED, UNITS, Quantity, curves_by_seed, one_row_per_run
 from aldsgd.tables.headings import MODELS, shown_label
 from aldsgd.tables.setting import describe_test_images
@@ -28,7 +28,7 @@ def plot(log: pd.DataFrame, axis: str = "epochs", metric: str | None = None, tar
     values = values.assign(quantity=quantity.label, value=quantity.scale * values["value"])
     figure = plot_curves(
         values.assign(**{SOURCE_COLUMNS[axis]: values["x"]}),
-        palette.looks(runs),
+        looks_of(runs),
         f"The {quantity.label} against {UNITS[axis]}.",
         describe_conditions(log),
         describe_test_images(log) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",

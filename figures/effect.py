@@ -65,20 +65,28 @@ def _order(value: Any) -> tuple[bool, Any]:
     return not is_number, value if is_number else str(value)
 
 
+def _is_logarithmic(numbers: Any) -> bool:
+    return bool(0 < LOG_SPAN * numbers.min() <= numbers.max())
+
+
 def _ticks(runs: pd.DataFrame) -> pd.DataFrame:
-    """Return the place ``x`` and the ``tick`` of each setting. Unless all are numbers, they are evenly spaced."""
+    """Return the place ``x`` and the ``tick`` of each setting. Words, and numbers that would touch, are evenly spaced."""
     ticks = runs.sort_values("point").groupby("setting", sort=False).agg(values=("values", "first"))
     ticks["first"] = pd.Series([next(iter(values.values())) for values in ticks["values"]], ticks.index, dtype=object)
     if runs["point"].max() > 1:
         ticks = ticks.loc[sorted(ticks.index, key=lambda setting: _order(ticks["first"][setting]))]
-    is_numeric = runs["point"].max() > 1 and not any(_order(value)[0] for value in ticks["first"])
+    x = np.arange(len(ticks), dtype=float)
+    if runs["point"].max() > 1 and not any(_order(value)[0] for value in ticks["first"]):
+        numbers = ticks["first"].to_numpy(dtype=float)
+        gaps = np.diff(np.log(numbers) if _is_logarithmic(numbers) else numbers)
+        x = numbers if len(ticks) > MOST_LABELLED or (gaps >= 0.14 * gaps.sum()).all() else x
     borrowed = set(runs.loc[runs["borrowed"] & ~runs["hidden"], "setting"])
     labels = [
         "\n".join(["IID"] if values == {"dirichlet_alpha": None} else map(value_text, values.values()))
         + "\n(project's)" * (setting in borrowed)
         for setting, values in ticks["values"].items()
     ]
-    return ticks.assign(x=ticks["first"].astype(float) if is_numeric else np.arange(len(ticks)), tick=labels)
+    return ticks.assign(x=x, tick=labels)
 
 
 def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
@@ -107,7 +115,7 @@ def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
         values = values.iloc[pd.factorize(values["group"])[0].argsort(kind="stable")]
     values = values.assign(method=values["name"], x=values["setting"].map(ticks["x"]))
     figure = plot_curves(
-        values[[*SOURCE, "baseline", "x"]],
+        values[[*SOURCE, "baseline", "hidden", "x"]],
         palette.looks(runs.assign(method=runs["name"]).sort_values("hidden", kind="stable")),
         f"The final {quantity.name} of each comparison's methods, and the same minus {reference}, paired by seed.",
         columns=3 if is_shared and values["title"].nunique() != 4 else 2,
@@ -115,7 +123,7 @@ def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
     for axes, (_, own) in zip(figure.axes, values.groupby("title", sort=False), strict=True):
         if own["baseline"].notna().any():
             axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
-        axes.set_xscale("log" if 0 < LOG_SPAN * ticks["x"].min() <= ticks["x"].max() else "linear")
+        axes.set_xscale("log" if _is_logarithmic(ticks["x"]) else "linear")
         axes.update_datalim([(x, 0) for x in ticks["x"]], updatey=False)  # also the values that have no point
         axes.margins(x=0.3 if len(ticks) == 2 else 0.12)
         if len(ticks) <= MOST_LABELLED:

@@ -16,6 +16,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, LogLocator, ScalarFormatter
 
 from aldsgd.plots import palette, style
+from aldsgd.plots.curves import looks_of
 from aldsgd.plots.sheets import SMALLEST, figure_size
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Table, is_heading
@@ -152,7 +153,7 @@ def plot(table: Table, log: pd.DataFrame) -> Figure:
     if not conditions:  # keep the order of the table, also of rows that the first panel lacks
         names = list(dict.fromkeys([*(name for name in _row_names(table) if name in names), *names]))
     labels = [style.wrapped(spoken(name), SMALLEST, 1.5 if style.narrow() else 2.8) for name in names]
-    looks = dict(zip(rows["method"], rows["variant"].map(palette.looks(rows, "variant")), strict=True))
+    looks = dict(zip(rows["method"], rows["variant"].map((looks_of if "run" in log else palette.looks)(rows, "variant")), strict=True))
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
     across = math.ceil(len(panels) / down)

@@ -1,5 +1,6 @@
 """The figure of any comparison: each method's mean over the seeds, against epochs, bytes, time or a setting."""
 
+import json
 from collections.abc import Mapping
 
 import numpy as np
@@ -8,8 +9,9 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.transforms import ScaledTranslation
 
+from aldsgd.baselines.discovery import VARIANTS, label_of
 from aldsgd.logs import over_seeds
-from aldsgd.plots import seeds, style
+from aldsgd.plots import palette, seeds, style
 from aldsgd.plots.palette import Look
 from aldsgd.support.errors import amount
 
@@ -22,11 +24,18 @@ _DODGE = 12
 _GREY = Look(style.ASIDE, ".", "-")
 
 
+def looks_of(runs: pd.DataFrame, column: str = "method") -> dict[str, Look]:
+    """Return a distinct look for each name in a full log. Whatever a row is called, its algorithm decides if it can."""
+    first = runs.drop_duplicates(column)
+    declared = [json.dumps(getattr(VARIANTS.get(label_of(run)), "look", None)) for run in first["run"]]
+    return palette.looks(first.assign(look=declared), column)
+
+
 def draw_curves(axes: Axes, values: pd.DataFrame, looks: Mapping[str, Look], *, spans_seeds: bool = False) -> None:
     """Draw each method's mean ``value`` against ``x``. A point at which any seed has no value is a gap.
 
     The interval is Student's, or with ``spans_seeds`` a band from the lowest to the highest seed. A method without a
-    look is grey.
+    look is grey. One that is ``hidden``, like a baseline that a setting does not affect, is only a dashed line.
     """
     points = over_seeds(values, "value", ["method", "x"])
     points = points.assign(low=points["mean"] - points["half_width"], high=points["mean"] + points["half_width"])
@@ -35,16 +44,20 @@ def draw_curves(axes: Axes, values: pd.DataFrame, looks: Mapping[str, Look], *, 
         points[["low", "high"]] = extremes.to_numpy()
     elif values["quantity"].iloc[0].endswith("(%)"):  # an interval over two seeds can exceed what an accuracy can be
         points[["low", "high"]] = points[["low", "high"]].clip(0, 100)
+    constant = set(values.loc[values["hidden"], "method"]) if "hidden" in values else set()
     methods = points.groupby("method", sort=False)
+    dodged = [method for method in points["method"].unique() if method not in constant]
     has_bars = methods.size().max() <= FEW_POINTS and not spans_seeds
     for index, (method, own) in enumerate(methods):
         x, mean, low, high = own.sort_values("x")[["x", "mean", "low", "high"]].to_numpy(dtype=float).T
         look = looks.get(str(method), _GREY)._asdict() | {"markersize": 4, "zorder": 2 + (method in looks)}
-        if len(methods) > MOST_LOOKS:
+        if method in constant:
+            axes.plot(x, mean, color=look["color"], linestyle=(4 * index, (4, 4)))  # equal ones alternate their dashes
+        elif len(methods) > MOST_LOOKS:
             axes.plot(x, mean, **look, linewidth=0.6)
         elif has_bars:
             bars = axes.errorbar(x, mean, [mean - low, high - mean], **look, linewidth=1, elinewidth=0.8)
-            shift = min(_DODGE / len(methods), 6) * (index - (len(methods) - 1) / 2)
+            shift = min(_DODGE / len(dodged), 6) * (dodged.index(method) - (len(dodged) - 1) / 2)
             for artist in bars.get_children():  # only now, so that the limits of the axes follow from the data alone
                 artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
             axes.margins(x=0.12)
@@ -92,7 +105,7 @@ def plot_curves(
     is_level = values["baseline"].isna() if "baseline" in values else slice(None)
     style.key(figure, seeds.handles(legend, values[is_level]))
     style.letter_panels(figure)
-    source = values.drop(columns=["title", "x"]).assign(panel=values["title"].map(letters))
+    source = values.drop(columns=["title", "x", "hidden"], errors="ignore").assign(panel=values["title"].map(letters))
     drawn = "Each value comes from a single run."
     if values["seed"].nunique() > 1:
         spread = "bands span the seeds, and bars give" if bands else "bars and bands give"

@@ -7,8 +7,8 @@ import pandas as pd
 from matplotlib.figure import Figure
 
 from aldsgd.logs import describe_diverged
-from aldsgd.plots import palette, style
-from aldsgd.plots.curves import plot_curves
+from aldsgd.plots import style
+from aldsgd.plots.curves import looks_of, plot_curves
 from aldsgd.plots.leaders import draw_leaders
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.tables.curves import Quantity, curves_by_seed, one_row_per_run
@@ -51,7 +51,7 @@ def plot_tuned(search: Search, final: FinalRuns) -> Figure:
 
     figure = plot_curves(
         values,
-        palette.looks(runs, "label"),
+        looks_of(runs, "label"),
         f"The {whose}{quantity.label} during training, and the final gains; the axes fit the second half of training.",
         describe_budget(search),
         describe_setting(search, final),

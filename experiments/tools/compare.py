@@ -23,7 +23,9 @@ from pathlib import Path
 from aldsgd.support.choices import AXES, FORMATS
 from experiments.running.command import Session, command
 from experiments.running.options import Parser, add_wide
-from figures.options import add_style_options
+from aldsgd.plots.options import add_style_options, output_folder
+from aldsgd.plots.widths import PAGE_WIDTH
+from aldsgd.records.store import check_folder
 
 
 def main(session: Session) -> None:
@@ -66,10 +68,9 @@ def main(session: Session) -> None:
     options = p.parse_args()
     from aldsgd.plots import sheets
     from experiments.cli.comparing import find_sources, show  # with matplotlib only now, so that --help is quick
-    from figures import style
 
     if options.out is not None:
-        style.check_out(options.out)
+        check_folder(output_folder(options.out, PAGE_WIDTH), options.out, "out")
     with sheets.requested(options.figure_width, options.figure_style) as options.width:
         show(find_sources(options.runs, options.results, options.metric), options)
 

@@ -5,8 +5,8 @@ import seaborn as sns
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from aldsgd.plots import palette, seeds, style
-from aldsgd.plots.curves import draw_curves
+from aldsgd.plots import seeds, style
+from aldsgd.plots.curves import draw_curves, looks_of
 from aldsgd.tables.headings import shown_label
 from aldsgd.tables.setting import describe_setting
 from experiments.report.study_table import study_runs
@@ -41,7 +41,7 @@ def plot(log: pd.DataFrame) -> Figure:
     coefficient_map(weights, runs[panel == "a"], "c1", "c2")
     coefficient_map(force, runs[panel == "b"], "p1", "p2")
     if len(by_rate := runs[panel == "c"]):
-        looks = palette.looks(by_rate)
+        looks = looks_of(by_rate)
         draw_curves(rates, by_rate.assign(x=by_rate["lr"]), looks)
         rates.set(xscale="log", xlabel="learning rate", ylabel=QUANTITY)
         rates.set_xticks(by_rate["lr"].unique(), [f"{rate:g}" for rate in by_rate["lr"].unique()])

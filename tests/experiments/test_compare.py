@@ -11,22 +11,29 @@ import pytest
 from scipy import stats
 
 from aldsgd.plots import style
-from aldsgd.plots.curves import curve_looks
+from aldsgd.plots.curves import MOST_LOOKS
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.tables.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.cli import comparing
-from experiments.report.comparison import compared, runs_of
-from experiments.report.links import first_reached
-from experiments.report.selections import latest, parse_fields
+from experiments.report.comparison import compared
+from experiments.report.selections import distinct, latest, log_of, parse_fields
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
-from figures.compare import draw_comparison
+from figures.compare import plot
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import run_of
 from tests.helpers.stored_runs import select
 
 BASE = {"dataset": "digits", "workers": 4, "graph": "ring", "graphs": 1, "epochs": 3, "lr": 0.1}
+
+
+def runs_of(selections):
+    return [run for each in selections for run in each.runs.values()]
+
+
+def figure_of(selections):
+    return style.make(plot, log_of(distinct(selections)))
 
 
 def write(root, method, seeds, metrics=("accuracy",), slope=1.0, more=0.0, extra=None, tested=(1, 2, 3), **changes):
@@ -42,7 +49,8 @@ def write(root, method, seeds, metrics=("accuracy",), slope=1.0, more=0.0, extra
                     worst, mean, best = np.sort(draws.uniform(0.1, 0.3, 3)) * epoch + more
                     row |= {f"worst_{metric}": worst, f"mean_{metric}": mean, f"best_{metric}": best,
                             f"averaged_{metric}": mean}  # fmt: skip
-                writer.append([row])
+                worker = {f"test_{metric}": row[f"mean_{metric}"] for metric in metrics}
+                writer.append([{"epoch": epoch, "worker": 0, **worker}, row])
             writer.finish(extra)
 
 
@@ -59,7 +67,7 @@ def frame(root, **fields):
     rows = []
     for run in RunStore(root).runs():
         if all(run.config.get(name) == value for name, value in fields.items()):
-            rows.append(pd.read_csv(run.csv).assign(seed=run.config["seed"]))
+            rows.append(pd.read_csv(run.csv).query("worker.isna()").assign(seed=run.config["seed"]))
     return pd.concat(rows)
 
 
@@ -75,7 +83,7 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
     for f in frames:
         values.append([np.interp(end, cost(own), own["worst_accuracy"]) for _, own in f.groupby("seed")])
     test = stats.ttest_rel(values[1], values[0]).confidence_interval(0.95)
-    cell = compared([plain, mine], axis).rows["worst, less D-PSGD's"][1].value
+    cell = compared([plain, mine], axis).rows["worst worker, minus D-PSGD"][1].value
     assert (cell.low, cell.high) == pytest.approx((100 * test.low, 100 * test.high), rel=1e-9)
     assert cell.n == 5
 
@@ -109,7 +117,6 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
         assert list(run.curve["epoch"]) == [1, 2]
         assert value_at(run, "mean_accuracy", "epochs", 2.5) == mean[1]
         assert value_at(run, "mean_accuracy", "epochs", 3) == mean[2]
-        assert first_reached(run, max(mean[:2])) is not None and first_reached(run, max(mean[:2]) + 1e-9) is None
     assert len(select(tmp_path, "method=whole").runs[0].curve) == 3  # the part is all
     ends = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
     assert common_end(runs_of(ends), "epochs") == 3
@@ -118,21 +125,18 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
     assert common_end(runs_of([ends[0], select(tmp_path, "method=whole")]), "bytes") == 3000
 
 
-def test_no_curve_joins_tests_on_different_samples(tmp_path, monkeypatch):
+def test_no_curve_joins_tests_on_different_samples(tmp_path):
     for method, changes in (("dpsgd", {"interim_images": 200}), ("single", {})):
         write(tmp_path, method, range(2), **changes)
-    selections, figures = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")], []
-    monkeypatch.setattr(style, "save", lambda fig, _: figures.append(fig))
-    draw_comparison(selections, tmp_path)
-    draw_comparison(selections[1:], tmp_path)
+    selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
+    figures = [figure_of(selections), figure_of(selections[1:])]
     for axes, column in zip(figures[0].axes, ("worst", "mean", "averaged"), strict=True):
-        for selection, tested in zip(selections, ([1, 2], [1, 2, 3]), strict=True):
-            (line,) = [line for line in axes.lines if line.get_color() == style.look(selection.label).color]
+        for selection, tested, (line, *_) in zip(selections, ([1, 2], [1, 2, 3]), axes.containers, strict=True):
             rows = np.array([run.network[f"{column}_accuracy"] for run in selection.runs.values()])
             assert list(line.get_xdata()) == tested
             assert line.get_ydata() == pytest.approx(100 * rows.mean(axis=0)[: len(tested)])
     told, untold = map(style.caption_of, figures)
-    assert "Curves are evaluated on 200 test images" in told and "evaluated" not in untold
+    assert "more than 200 test images" in told and "test images" not in untold
 
 
 @pytest.mark.long
@@ -143,7 +147,7 @@ def test_a_single_test_is_its_own_curve(tmp_path):
     once, often = (select(tmp_path, f"method={method}") for method in ("dpsgd", "single"))
     assert list(once.runs[0].curve["epoch"]) == [1] and list(often.runs[0].curve["epoch"]) == [1, 2]
     assert common_end(runs_of([once, often]), "epochs") == 1
-    assert len(draw_comparison([once, often], tmp_path)) == 2
+    assert len(figure_of([once, often]).axes) == 3
 
 
 def test_what_a_selection_names(store, tmp_path):
@@ -182,9 +186,9 @@ def test_a_difference_over_fewer_seeds_says_so(store):
     mine = select(store, "method=my.module:Mine")
     head, _, fewer, whole = compared([ring, sparse, mine]).text
     place = head.index("worst worker, minus D-PSGD")
-    assert fewer[place].endswith("(n = 2)") and "(n = " not in whole[place]
-    head, _, only = compared([sparse, sparse]).text
-    assert "(n = " not in only[head.index("worst worker, minus fewer (1)")]
+    assert fewer[1] == "2" and "(n = " not in whole[place]
+    head, _, more = compared([sparse, ring]).text
+    assert more[head.index("worst worker, minus fewer")].endswith("(n = 2)")
 
 
 @pytest.mark.parametrize(("changes", "name"), [
@@ -224,7 +228,8 @@ def test_a_run_says_which_way_its_metric_points_even_where_workers_are_alike(tmp
 
 
 def test_a_run_that_ends_in_nan_shows_no_earlier_value():
-    run = run_of([{"epoch": epoch, "mean_accuracy": mean} for epoch, mean in enumerate([0.3, 0.5, np.nan], start=1)])
+    means = enumerate([0.3, 0.5, np.nan], start=1)
+    run = run_of([{"epoch": epoch, "mean_accuracy": mean, "test_accuracy": None, "train_loss": 1} for epoch, mean in means])
     assert np.isnan(value_at(run, "mean_accuracy", "epochs", 3))
 
 
@@ -260,11 +265,8 @@ def test_a_name_with_dollars_is_no_formula(store, tmp_path):
         ended = call(compare, "$x^{2$@method=dpsgd,graph=ring", "$a$_@method=my.module:Mine", "--results", store,
                      "--out", tmp_path, "--width", width)  # fmt: skip
         assert ended.code == 0 and r"minus \$x^{2\$" in ended.out and ended.err == ""
-    with style.sheet():
-        fig = style.empty(2)
-        style.legend(fig, ["$x^{2$"])
-        (shown,) = fig.legends[0].get_texts()
-        assert shown._preprocess_math(shown.get_text()) == ("$x^{2$", False)
+    (shown,) = figure_of([select(store, "$x^{2$@method=dpsgd,graph=ring")]).legends[0].get_texts()
+    assert shown._preprocess_math(shown.get_text()) == ("$x^{2$", False)
 
 
 @pytest.mark.filterwarnings("default::UserWarning")
@@ -307,7 +309,7 @@ def test_an_extended_run_is_taken_at_its_end_beside_its_original_alone(tmp_path)
     for options, expected in (((), five), (("--last", 1), five), (("--until", 3), three)):
         table = table_of("--results", tmp_path, *options)
         assert table["runs"].tolist() == ["no exchange, epochs 3", "no exchange, epochs 5"]
-        assert table["mean, mean"][1] == pytest.approx(expected, abs=0.01)
+        assert table["mean worker, mean"][1] == pytest.approx(expected, abs=0.01)
 
 
 def test_an_edit_that_a_later_run_does_not_have_is_left_out(tmp_path):
@@ -325,10 +327,35 @@ def test_of_several_versions_of_a_method_the_newest_is_selected_and_marked(tmp_p
     assert ends == [f"{letter * 6}, {age}" for letter, age in zip(versions, ("older", "older", "newest"), strict=True)]
 
 
-def test_every_curve_has_a_colour_of_its_own_or_is_counted_in_the_legend():
-    looks, legend = curve_looks([f"run {number}" for number in range(32)])
-    assert len({look.color for look in legend.values()}) == len(legend) == 9
-    assert all(look == legend.get(label, legend["24 other runs"]) for label, look in looks.items())
+def test_every_curve_has_a_colour_of_its_own_or_is_counted_in_the_legend(tmp_path):
+    for number in range(MOST_LOOKS + 3):
+        write(tmp_path, "dpsgd", [0], lr=(number + 1) / 100)
+    (legend,) = figure_of(latest(tmp_path)).legends
+    assert len({(line.get_color(), line.get_marker()) for line in legend.get_lines()}) == MOST_LOOKS + 1
+    assert legend.get_texts()[-1].get_text() == "3 other runs"
+
+
+def test_after_a_search_the_baseline_is_no_trial(tmp_path):
+    for method in ("dpsgd", "single"):
+        write(tmp_path, method, [100], lr=0.05, validation=200)
+        write(tmp_path, method, range(2))
+    table = table_of(tmp_path)
+    assert table["seeds"].tolist() == [2, 2, 1, 1] and table["runs"][0].startswith("D-PSGD, lr 0.1")
+    assert table.filter(regex="^worst worker, minus.*, n$").squeeze().fillna(0).tolist() == [0, 2, 0, 0]
+
+
+@pytest.mark.parametrize(
+    ("diverged", "level", "gain"), [("single", "1 of 3 diverged", "1 of 3 diverged"), ("dpsgd", "±", "baseline diverged")]
+)
+def test_a_run_whose_loss_exploded_is_never_averaged(tmp_path, diverged, level, gain):
+    for method in ("dpsgd", "single"):
+        write(tmp_path, method, range(2), extra={"diverged": None})
+        write(tmp_path, method, [2], extra={"diverged": 7 if method == diverged else None})
+    selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
+    *_, row = compared(selections).text
+    assert all(level in cell for cell in row[2:5]) and row[5:] == [gain] * 3
+    line, *_ = figure_of(selections).axes[0].containers[diverged == "single"]
+    assert np.isnan(line.get_ydata().astype(float)).tolist() == [False, True, True]
 
 
 def test_a_row_says_what_else_differs(tmp_path):
@@ -343,7 +370,7 @@ def test_a_name_of_ones_own_hides_no_field(tmp_path):
         write(tmp_path, "dpsgd", range(2), lr=lr, model="mlp")
     table = compared([select(tmp_path, "my lr small@lr=0.05"), select(tmp_path, "large@lr=0.2")])
     assert list(table.rows["runs"]) == ["my lr small (lr 0.05)", "large (lr 0.2)"]
-    assert "digits, MLP, 4 workers, 3 epochs, 2 seeds, IID split, graph ring." in table.caption
+    assert all(words in table.caption for words in ("digits, MLP, 4 workers", "ring", "3 epochs", "IID split"))
 
 
 def test_what_changes_no_number_of_a_model_names_no_run_that_another_field_tells_apart(tmp_path):
@@ -356,16 +383,15 @@ def test_what_changes_no_number_of_a_model_names_no_run_that_another_field_tells
     assert list(table.rows["runs"]) == ["recorded (lr 0.1)", "changed (lr 0.2)"]
 
 
-def test_a_figure_tells_curves_apart_and_names_what_it_cannot_draw(tmp_path, monkeypatch):
+def test_a_figure_tells_curves_apart_and_names_what_it_cannot_draw(tmp_path):
     rates = (0.05, 0.1, 0.2, 0.4, 0.5)
     for lr in rates:
         write(tmp_path, "dpsgd", range(2), ("rmse",), lr=lr, model="mlp", more=np.nan if lr == 0.5 else 0)
-    figures = []
-    monkeypatch.setattr(style, "save", lambda fig, stem: figures.append(fig) or [])
-    draw_comparison([select(tmp_path, f"lr={lr}") for lr in rates], tmp_path)
+    figures = [figure_of([select(tmp_path, f"lr={lr}") for lr in rates])]
     (legend,) = figures[0].legends
     assert len({line.get_color() for line in legend.get_lines()}) == len(rates)
-    assert "Diverged, and not drawn from there: D-PSGD, lr 0.5" in style.caption_of(figures[0])
+    assert "D-PSGD, lr 0.5 (2 of 2)" in style.caption_of(figures[0])
+    assert legend.get_texts()[-1].get_text() == "D-PSGD, lr 0.5 (diverged)"
     drawn = {line.get_color() for line in figures[0].axes[0].get_lines()}
     assert drawn == {line.get_color() for line in legend.get_lines()}
 
@@ -382,7 +408,7 @@ def test_runs_are_compared_where_they_are_asked_to_be(store):
     rows = frame(store, method="dpsgd", graph="ring")
     expected = 100 * rows[(rows["epoch"] == 2) & rows["worker"].isna()]["mean_accuracy"].mean()
     found = pd.read_csv(StringIO(two.out), comment="#")
-    assert found.loc[0, "mean, mean"] == pytest.approx(expected, rel=1e-4) and "at 2 epochs, as asked" in two.out
+    assert found.loc[0, "mean worker, mean"] == pytest.approx(expected, rel=1e-4) and "at 2 epochs, as asked" in two.out
     assert "--until 4 must be from 1 to 3 epochs" in call(compare, *words, "--until", "4").err
 
 
@@ -443,16 +469,16 @@ def curves(tmp_path_factory):
 @pytest.mark.parametrize(
     ("options", "column", "expected"),
     [
-        ("", "mean", [81, 71]),
-        ("--last 2", "mean", [86, 76]),
-        ("--last 2 --at bytes", "mean", [44.5, 76]),
-        ("--best", "mean", [91, 91]),
-        ("--best --until 2", "mean", [58, 91]),
-        ("--metric train_loss", "train_loss", [0.19, 0.29]),
-        ("--metric train_loss --best", "train_loss", [0.09, 0.09]),
-        ("--metric consensus_distance --at bytes", "consensus_distance", [1e-4, 1e-8]),
-        ("--metric test_loss", "worst", [1.19, 1.29]),
-        ("--metric test_loss", "mean", [0.69, 0.79]),
+        ("", "mean worker", [81, 71]),
+        ("--last 2", "mean worker", [86, 76]),
+        ("--last 2 --at bytes", "mean worker", [44.5, 76]),
+        ("--best", "mean worker", [91, 91]),
+        ("--best --until 2", "mean worker", [58, 91]),
+        ("--metric train_loss", "training loss", [0.19, 0.29]),
+        ("--metric train_loss --best", "training loss", [0.09, 0.09]),
+        ("--metric consensus_distance --at bytes", "consensus distance", [1e-4, 1e-8]),
+        ("--metric test_loss", "worst worker", [1.19, 1.29]),
+        ("--metric test_loss", "mean worker", [0.69, 0.79]),
         ("--metric best_accuracy", "best_accuracy", [81, 71]),
         ("--target 57", "epochs to target", [2, 1]),
         ("--target 85", "MB to target", [6, 2]),
@@ -461,14 +487,15 @@ def curves(tmp_path_factory):
 )
 def test_any_column_is_summarised_as_by_hand(curves, options, column, expected):
     table = table_of("method=dpsgd", "method=matcha", "--results", curves, *options.split())
+    column += " (best epoch, optimistic)" if "--best" in options else " (last 2)" if "--last" in options else ""
     assert table[f"{column}, mean"].tolist() == pytest.approx(expected, rel=1e-4)
-    assert table[f"{column}, less D-PSGD's, mean"][1] == pytest.approx(expected[1] - expected[0], rel=1e-4, abs=1e-9)
+    assert table[f"{column}, minus D-PSGD, mean"][1] == pytest.approx(expected[1] - expected[0], rel=1e-4, abs=1e-9)
 
 
 def test_a_target_that_a_seed_misses_has_no_mean_and_the_best_is_marked(curves):
     rows = [select(curves, f"method={method}") for method in ("dpsgd", "matcha")]
     _, first, second = compared(rows, summary=Summary(target=91)).text
-    assert first[2] == "not reached by 1 of 2" and second[-1] == ""
+    assert first[2:] == second[2:] == ["1 of 2 seeds miss it"] * 2
     assert "optimistic" in compared(rows, summary=Summary(best=True)).text[0][2]
     for options in ("--target 0.9", "--target nan", "--last 5", "--last 0", "--last 2 --best"):
         assert call(compare, curves, *options.split()).refused
@@ -506,18 +533,16 @@ def test_methods_without_a_common_seed_have_no_difference_and_it_is_said(tmp_pat
     write(tmp_path, "dpsgd", range(2))
     write(tmp_path, "single", range(2, 4))
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
-    with pytest.warns(UserWarning, match="no exchange has no seed in common with D-PSGD, so no difference is shown"):
-        assert not any("less" in title and str(cell) for title, cell in compared(selections).rows.iloc[1].items())
+    with pytest.warns(UserWarning, match="shown for no exchange, for lack of a seed in common with D-PSGD"):
+        assert not any("minus" in title for title in compared(selections).rows)
 
 
-def test_runs_tested_on_samples_left_out_of_training_are_called_so(tmp_path, monkeypatch):
+def test_runs_tested_on_samples_left_out_of_training_are_called_so(tmp_path):
     for method in ("dpsgd", "single"):
         write(tmp_path, method, range(2), validation=200)
-    selections, figures = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")], []
-    monkeypatch.setattr(style, "save", lambda fig, *_: figures.append(fig) or [])
-    draw_comparison(selections, tmp_path)
+    selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
     assert compared(selections).caption.startswith("Validation accuracy in percent")
-    assert figures[0].axes[0].get_ylabel().startswith("validation accuracy")
+    assert figure_of(selections).axes[0].get_ylabel().startswith("validation accuracy")
 
 
 @pytest.mark.parametrize(

@@ -8,8 +8,8 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from aldsgd.plots import source_data, style
 from aldsgd.records.store import RunStore
+from aldsgd.plots import style
 from experiments import final_accuracy, main_result, run
 from experiments.cli import output
 from experiments.cli.request import read_request
@@ -43,7 +43,7 @@ def show(folder, *options):
 def figures(tmp_path, monkeypatch):
     """Run in an empty folder, and collect the figures of sweeps by their stems instead of rendering any."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(output, "write_files", lambda *_: [])
+    monkeypatch.setattr(output, "_write_files", lambda *_: [])
     drawn = {}
 
     def keep(figure, stem):
@@ -76,7 +76,7 @@ def test_one_changed_value_is_paired_with_the_default(options, changes, column, 
     show(tmp_path, *options.split())
     rows = written_table(figures).query("block.str.contains('AL-DSGD')")
     assert rows[column].tolist() == values * 3 and rows["worst, mean"].tolist() == pytest.approx([60, 63] * 3)
-    assert rows["worst, effect, mean"].dropna().tolist() == pytest.approx([3] * 3)
+    assert rows["worst minus default, mean"].dropna().tolist() == pytest.approx([3] * 3)
 
 
 def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
@@ -86,13 +86,13 @@ def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
     show(tmp_path, "--lambda-n", *accuracies)
     first = written_table(figures).iloc[0]
     expected = stats.ttest_rel([41, 66], [50, 70]).confidence_interval()
-    assert (first["worst, effect, low"], first["worst, effect, high"]) == pytest.approx(tuple(expected))
+    assert (first["worst minus default, low"], first["worst minus default, high"]) == pytest.approx(tuple(expected))
     (figure,) = figures.values()
-    levels, differences = (axes.containers[0] for axes in figure.axes[0:3:2])
+    levels, differences = (axes.containers[0] for axes in figure.axes[:2])
     assert levels[0].get_xydata() == pytest.approx(np.array([[0, 53.5], [0.2, 60], [0.4, 63]]))
     assert differences[0].get_xydata()[:, 1] == pytest.approx([-6.5, 0, 3])
     assert differences[2][0].get_segments()[0][:, 1] == pytest.approx(tuple(expected))
-    plotted = source_data.source_table(figure).query("panel == 'c' and setting == 'lambda_N = 0'")
+    plotted = style.SOURCES[figure].query("panel == 'b' and setting == 'lambda_N = 0'")
     assert plotted["value"].tolist() == pytest.approx([-9, -4])
 
 
@@ -101,7 +101,7 @@ def test_two_settings_give_a_heat_map(tmp_path, figures):
         record(tmp_path, [0.2 + p1 + c1 / 10] * 2, p1=p1, c1=c1)
     show(tmp_path, "--lambda-n", 0.4, 0.1, 0.2, "--w-n", 0, 0.3)
     axes = next(iter(figures.values())).axes[0]
-    assert (axes.get_ylabel(), axes.get_xlabel()) == ("$w_N$", r"$\lambda_N$")
+    assert "$w_N$" in axes.get_ylabel() and r"$\lambda_N$" in axes.get_xlabel()
     assert np.asarray(axes.images[0].get_array()) == pytest.approx(np.array([[-13, -3, 17], [-10, 0, 20]]))
     assert len(written_table(figures)) == 3 * 6
 
@@ -114,8 +114,8 @@ def test_a_sweep_equals_separate_commands_shares_its_baselines_and_is_trained_on
     assert ended.code == 0, ended.err
     swept, stored = written_table(figures), files(Path("swept/runs"))
     assert len(RunStore("swept").runs()) == 2 * (3 + 2 * 3)  # seeds * (baselines + rows * values)
-    gains = next(iter(figures.values())).axes[1].containers[0][0].get_xydata()[:, 1]
-    assert gains == pytest.approx(swept[:3].sort_values("lambda_N")["gain, worst, mean"].tolist())
+    baseline, method = (line.get_ydata() for line in next(iter(figures.values())).axes[0].lines)
+    assert method - baseline == pytest.approx(swept[:3].sort_values("lambda_N")["gain, worst, mean"].tolist())
     again = run_study(main_result, *SMALL, "--lambda-n", 0, 0.4, "--results", "swept")
     assert "to train" not in again.out and files(Path("swept/runs")) == stored
 
@@ -130,7 +130,7 @@ def test_a_diverged_value_is_shown_as_diverged_and_has_no_difference(figures):
     ended = run_study(main_result, *SMALL, "--seeds", 0, "--lr", 0.1, 1e6, "--results", "mine")
     rows = written_table(figures)
     assert rows["worst, mean"].isna().tolist() == (rows["lr"] == 1e6).tolist() and "| diverged" in ended.out
-    assert rows["worst, effect, mean"].isna().all()
+    assert rows["worst minus default, mean"].isna().all()
     assert {text.get_text() for text in next(iter(figures.values())).axes[0].texts} == {"diverged"}
 
 
@@ -140,7 +140,7 @@ def test_further_seeds_are_joined_in_the_folder_and_in_the_command(figures):
         assert run_study(main_result, *options, "--seeds", seed).code == 0
     (experiment,) = changed_experiments(Path("mine"))
     (sweep,) = experiment.sweeps(Path("mine"))
-    assert [list(outcome.row.runs) for outcome in sweep.series[0].outcomes] == [[0, 7]] * 3
+    assert sweep.groupby("setting")["seed"].agg(set).tolist() == [{0, 7}] * 3
     run_study(main_result, *options, "--show")
     assert set(written_table(figures)["worst, n"]) == {2}
 
@@ -227,7 +227,7 @@ def test_a_sweep_of_experiments_run_equals_separate_commands_and_is_trained_once
         means.append(100 * np.mean([each.final["mean_accuracy"] for each in RunStore(str(value)).runs()]))
     rows = written_table(figures)
     assert rows["mean, mean"].tolist() == pytest.approx(means) and len(RunStore("swept").runs()) == 6
-    assert rows["mean, effect, mean"][1:].tolist() == pytest.approx([mean - means[0] for mean in means[1:]])
+    assert rows["mean minus default, mean"][1:].tolist() == pytest.approx([mean - means[0] for mean in means[1:]])
 
 
 @pytest.mark.parametrize(

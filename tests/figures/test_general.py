@@ -1,22 +1,24 @@
 """The general figure shows the values of a study's table, and long names stay inside a figure."""
 
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 from aldsgd.plots import style
-from experiments.study.catalogue import study_named
+from experiments.study.catalogue import load_log, study_named
 from figures import general
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 
 
+def figure_of(name):
+    return style.make(partial(general.plot_study, study_named(name)), load_log(name, RESULTS))
+
+
 def plotted(name):
     """Return a study's table, and panel title -> row name -> (mean, low, high) as its figure draws them."""
-    study = study_named(name)
-    table, results = general.table_to_plot(study, study.load(RESULTS))
-    with style.sheet():
-        figure = general.plot(table, results)
+    table, figure = study_named(name).table(load_log(name, RESULTS)), figure_of(name)
     panels = {}
     for axes in figure.axes:
         names = [label.get_text() for label in axes.get_yticklabels()]
@@ -46,19 +48,23 @@ def test_each_condition_gets_a_panel():
     for condition, points in panels.items():
         assert len(points) == len(table.rows) / 3 - 1  # D-PSGD is the baseline
         for method, drawn in points.items():
-            assert drawn == pytest.approx(interval_of(table.cell(f"{method}, {condition}", "worst gain")))
+            assert drawn == pytest.approx(interval_of(table.cell(f"{method}, {condition}", "worst worker, minus D-PSGD")))
+
+
+def test_a_diverged_row_has_a_word_in_place_of_its_marker():
+    table = study_named("heterogeneous").table(log := load_log("heterogeneous", RESULTS, "cpu"))
+    words = [text.get_text() for axes in style.make(partial(general.plot, table), log).axes for text in axes.texts]
+    assert words and words == [str(cell) for cell in table.rows[table.plotted[0]] if "diverged" in str(cell)]
 
 
 def test_panels_that_share_an_axis_share_its_scale():
-    study = study_named("non_iid")
-    with style.sheet():
-        figure = general.plot(*general.table_to_plot(study, study.load(RESULTS)))
+    figure = figure_of("non_iid")
     places = [axes.transScale.transform((20, 0))[0] for axes in figure.axes]
     assert len(places) == 3 and len(set(places)) == 1 and places[0] < 10
 
 
 def test_levels_and_differences_never_share_an_axis():
-    table, panels = plotted("published")
+    table, panels = plotted("main_result_extended")
     assert list(panels["worst worker"]) == table.row_names[4:8]
 
 

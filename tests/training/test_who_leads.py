@@ -218,6 +218,16 @@ def test_the_figure_shows_followers_per_step_from_a_result_and_from_a_folder(tmp
     assert aldsgd.read_results(tmp_path)["state_idle"].count() == 3 * N
 
 
+@pytest.mark.parametrize(("split_seed", "title", "drawn"), [(None, "skewed, seed 3", 1), (0, "skewed", 2)])
+def test_seeds_are_averaged_only_if_their_workers_have_the_same_data(split_seed, title, drawn):
+    skew = {"split": "dirichlet", "dirichlet_alpha": 0.3, "split_seed": split_seed}
+    runs = [trained(ALDSGD(DPSGD(GRAPH)), seed=seed, **skew)[0].as_run() for seed in (3, 4)]
+    figure = draw_leaders([("skewed", run) for run in runs])
+    expected = np.mean([heat_maps(draw_leaders([("", run)])) for run in runs[:drawn]], axis=0)
+    assert figure.axes[0].get_title() == title
+    np.testing.assert_allclose(heat_maps(figure), expected)
+
+
 def test_a_command_stores_the_log_and_the_graph(tmp_path):
     options = "--method aldsgd --graph ring --workers 4 --epochs 2 --train-images 128 --seeds 0 1 --results".split()
     assert call(run_command, *options, tmp_path).code == 0
