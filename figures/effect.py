@@ -70,7 +70,7 @@ def _is_logarithmic(numbers: Any) -> bool:
 
 
 def _ticks(runs: pd.DataFrame) -> pd.DataFrame:
-    """Return the place ``x`` and the ``tick`` of each setting. Words, and numbers that would touch, are evenly spaced."""
+    """Return the place ``x`` and the ``tick`` of each setting. Words and close numbers are evenly spaced."""
     ticks = runs.sort_values("point").groupby("setting", sort=False).agg(values=("values", "first"))
     ticks["first"] = pd.Series([next(iter(values.values())) for values in ticks["values"]], ticks.index, dtype=object)
     if runs["point"].max() > 1:

@@ -153,7 +153,13 @@ def plot(table: Table, log: pd.DataFrame) -> Figure:
     if not conditions:  # keep the order of the table, also of rows that the first panel lacks
         names = list(dict.fromkeys([*(name for name in _row_names(table) if name in names), *names]))
     labels = [style.wrapped(spoken(name), SMALLEST, 1.5 if style.narrow() else 2.8) for name in names]
-    looks = dict(zip(rows["method"], rows["variant"].map((looks_of if "run" in log else palette.looks)(rows, "variant")), strict=True))
+    looks = dict(
+        zip(
+            rows["method"],
+            rows["variant"].map((looks_of if "run" in log else palette.looks)(rows, "variant")),
+            strict=True,
+        )
+    )
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
     across = math.ceil(len(panels) / down)

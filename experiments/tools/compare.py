@@ -20,12 +20,12 @@ Put NAME@ before a selection to label it. Selections without a folder are all lo
 
 from pathlib import Path
 
-from aldsgd.support.choices import AXES, FORMATS
-from experiments.running.command import Session, command
-from experiments.running.options import Parser, add_wide
 from aldsgd.plots.options import add_style_options, output_folder
 from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.records.store import check_folder
+from aldsgd.support.choices import AXES, FORMATS
+from experiments.running.command import Session, command
+from experiments.running.options import Parser, add_wide
 
 
 def main(session: Session) -> None:

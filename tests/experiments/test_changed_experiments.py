@@ -37,7 +37,7 @@ def model(data):
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(output, "_write_files", lambda *_: [])
+    monkeypatch.setattr(output, "write_files", lambda *_: [])
     monkeypatch.setattr(style, "save", lambda *_: [])
 
 

@@ -229,7 +229,9 @@ def test_a_run_says_which_way_its_metric_points_even_where_workers_are_alike(tmp
 
 def test_a_run_that_ends_in_nan_shows_no_earlier_value():
     means = enumerate([0.3, 0.5, np.nan], start=1)
-    run = run_of([{"epoch": epoch, "mean_accuracy": mean, "test_accuracy": None, "train_loss": 1} for epoch, mean in means])
+    run = run_of(
+        [{"epoch": epoch, "mean_accuracy": mean, "test_accuracy": None, "train_loss": 1} for epoch, mean in means]
+    )
     assert np.isnan(value_at(run, "mean_accuracy", "epochs", 3))
 
 
@@ -309,7 +311,7 @@ def test_an_extended_run_is_taken_at_its_end_beside_its_original_alone(tmp_path)
     for options, expected in (((), five), (("--last", 1), five), (("--until", 3), three)):
         table = table_of("--results", tmp_path, *options)
         assert table["runs"].tolist() == ["no exchange, epochs 3", "no exchange, epochs 5"]
-        assert table["mean worker, mean"][1] == pytest.approx(expected, abs=0.01)
+        assert table.filter(regex="^mean worker").iloc[1, 0] == pytest.approx(expected, abs=0.01)
 
 
 def test_an_edit_that_a_later_run_does_not_have_is_left_out(tmp_path):
@@ -345,7 +347,8 @@ def test_after_a_search_the_baseline_is_no_trial(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("diverged", "level", "gain"), [("single", "1 of 3 diverged", "1 of 3 diverged"), ("dpsgd", "±", "baseline diverged")]
+    ("diverged", "level", "gain"),
+    [("single", "1 of 3 diverged", "1 of 3 diverged"), ("dpsgd", "±", "baseline diverged")],
 )
 def test_a_run_whose_loss_exploded_is_never_averaged(tmp_path, diverged, level, gain):
     for method in ("dpsgd", "single"):

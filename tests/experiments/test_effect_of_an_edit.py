@@ -10,7 +10,6 @@ from aldsgd.plots import style
 from aldsgd.records.listings import read_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.tracking import certified, source
-from aldsgd.plots import style
 from experiments import all as all_command
 from experiments import main_result, quickstart, run
 from experiments.cli import output
@@ -25,7 +24,7 @@ FILE = "aldsgd/al_dsgd.py"
 @pytest.fixture(autouse=True)
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(output, "_write_files", lambda *_: [])
+    monkeypatch.setattr(output, "write_files", lambda *_: [])
     monkeypatch.setattr(style, "save", lambda *_: [])
 
 
@@ -60,9 +59,15 @@ def test_the_edited_code_is_paired_with_the_unedited_runs_and_only_its_runs_are_
     # Without its leaders, AL-DSGD on equal terms is D-PSGD.
     unedited, edited = effect_table("*_edit").iloc[-2:].to_dict("records")
     assert (unedited["code"], edited["code"], edited["gain, mean, mean"]) == ("unedited", "edited", 0)
-    assert edited["mean minus unedited, mean"] == pytest.approx(-unedited["gain, mean, mean"]) and unedited["gain, mean, mean"]
+    assert (
+        edited["mean minus unedited, mean"] == pytest.approx(-unedited["gain, mean, mean"])
+        and unedited["gain, mean, mean"]
+    )
     (sweep,) = (sweep for each in changed_experiments(Path("mine")) for sweep in each.sweeps(Path("mine")))
-    assert set(sweep["setting"]) == {"code = edited", "code = unedited"} and sweep["series"][~sweep["hidden"]].nunique() == 2
+    assert (
+        set(sweep["setting"]) == {"code = edited", "code = unedited"}
+        and sweep["series"][~sweep["hidden"]].nunique() == 2
+    )
     assert "Runs of your edited code" in run_study(main_result, *SMALL, "--show").out
 
 

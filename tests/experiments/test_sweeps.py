@@ -8,8 +8,8 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from aldsgd.records.store import RunStore
 from aldsgd.plots import style
+from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result, run
 from experiments.cli import output
 from experiments.cli.request import read_request
@@ -43,7 +43,7 @@ def show(folder, *options):
 def figures(tmp_path, monkeypatch):
     """Run in an empty folder, and collect the figures of sweeps by their stems instead of rendering any."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(output, "_write_files", lambda *_: [])
+    monkeypatch.setattr(output, "write_files", lambda *_: [])
     drawn = {}
 
     def keep(figure, stem):

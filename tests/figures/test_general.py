@@ -21,7 +21,7 @@ def plotted(name):
     table, figure = study_named(name).table(load_log(name, RESULTS)), figure_of(name)
     panels = {}
     for axes in figure.axes:
-        names = [label.get_text() for label in axes.get_yticklabels()]
+        names = [label.get_text() for label in figure.axes[0].get_yticklabels()]
         points = {}
         for marker, _, (bars,) in (container for container in axes.containers if container.has_xerr):
             (mean,), (place,) = marker.get_data()
@@ -48,7 +48,9 @@ def test_each_condition_gets_a_panel():
     for condition, points in panels.items():
         assert len(points) == len(table.rows) / 3 - 1  # D-PSGD is the baseline
         for method, drawn in points.items():
-            assert drawn == pytest.approx(interval_of(table.cell(f"{method}, {condition}", "worst worker, minus D-PSGD")))
+            assert drawn == pytest.approx(
+                interval_of(table.cell(f"{method}, {condition}", "worst worker, minus D-PSGD"))
+            )
 
 
 def test_a_diverged_row_has_a_word_in_place_of_its_marker():
