@@ -11,7 +11,15 @@ from aldsgd.records.listings import read_experiment, write_list
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.report.named import table
-from experiments.report.paper.batchnorm import AL_DSGD, BASELINE, COMPARISON, CONTROL, KEYS, three_runs
+from experiments.report.paper.batchnorm import (
+    AL_DSGD,
+    BASELINE,
+    COMPARISON,
+    CONTROL,
+    KEYS,
+    statistics_table,
+    three_runs,
+)
 from experiments.settings import PAPER
 from tests.helpers.made_up_runs import write_curve
 
@@ -82,7 +90,7 @@ def test_the_saving_with_own_statistics_is_as_small_as_the_report_says(log):
 def test_full_size_runs_with_both_kinds_are_reported_without_a_verdict(tmp_path):
     for run in RunStore(RESULTS).found(KEYS).values():
         run.lay_out(tmp_path / "runs")
-    assert len(table("lagging_statistics", tmp_path).rows) == 2
+    assert len(statistics_table(tmp_path).rows) == 2
     for seed, also in enumerate([(), ("fresh",), ("fresh",)]):
         for label, config in three_runs(PAPER.but(seed=seed)).items():
             lead = 0.01 * seed * (label == AL_DSGD)
@@ -93,7 +101,7 @@ def test_full_size_runs_with_both_kinds_are_reported_without_a_verdict(tmp_path)
                 fresh = {"mean": mean + 2 * lead, "worst": mean - 0.05, "averaged": mean}
                 rows.append(row | {f"fresh_{name}_accuracy": value for name, value in fresh.items() if also})
             write_curve(tmp_path, config.record(), rows, also)
-    own, fresh = table("lagging_statistics", tmp_path).text[3:]
+    own, fresh = statistics_table(tmp_path).text[3:]
     assert own == ["own, full size", "20.0 ± 0.0", *["+1.50 ± 6.35"] * 2, "no verdict", "+0 ± 0", "no verdict"]
     assert fresh[:3] == ["re-estimated, full size", "5.0 ± 0.0", "+3.00 ± 12.71"]
 
