@@ -2,26 +2,24 @@
 
 import base64
 import io
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
-from statistics import fmean
 from typing import NamedTuple
 
+import pandas as pd
 from matplotlib.figure import Figure
 
+from aldsgd.graphs import parse
+from aldsgd.logs import last_epoch, pooled
+from aldsgd.plots import style
 from aldsgd.plots.sheets import restyled
 from aldsgd.theory.setting import Setting
-from experiments.report.paper import wording
 from experiments.report.paper.connectivity import BASE_ALGORITHMS, predicted_accuracies, schedule_of
-from experiments.report.paper.main_seeds import FURTHER_SEEDS, pooled
-from experiments.report.paper.sparsity import num_edges
+from experiments.settings import LEVELS, PAPER
 from experiments.shared.comparisons import on_graphs
-from experiments.shared.scales import CIFAR10, LEVELS
-from experiments.shared.trials import AUTHORS, Trial
-from experiments.study.lookup import load_rows
-from experiments.study.results import Results, Row
-from figures import style
+from experiments.shared.trials import BASE_NAMES
+from experiments.study.catalogue import load_log, paper_studies
 from figures.paper.graph import draw_schedule, outside_largest_group
 
 _GRAPHS = {1: "one (A)", 2: "two (A, B)", 3: "three (A, B, C)"}
@@ -51,10 +49,9 @@ class _State(NamedTuple):
 
 def controls() -> dict[str, dict[str, str]]:
     """Return the title of each control -> the value of each option -> its label. The first options are the default."""
-    configs = {level: CIFAR10["paper"].but(graph=f"paper:{level}") for level in LEVELS}
     return {
-        "Edges per graph": {level: str(num_edges(config)) for level, config in configs.items()},
-        "Base algorithm": {base: wording.BASE_NAMES[base] for base in BASE_ALGORITHMS},
+        "Edges per graph": {level: str(len(parse(f"paper:{level}", PAPER.workers).edges)) for level in LEVELS},
+        "Base algorithm": {base: BASE_NAMES[base] for base in BASE_ALGORITHMS},
         "Number of rotating graphs": {str(count): name for count, name in _GRAPHS.items()},
     }
 
@@ -68,36 +65,42 @@ def _draw_image(setting: Setting) -> str:
     return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
 
 
-def _with_summaries(accuracies: Mapping[int, float]) -> dict[int | str, float]:
-    return dict([*accuracies.items(), ("mean", fmean(accuracies.values())), ("worst", min(accuracies.values()))])
+def _means(accuracies: pd.DataFrame) -> dict[int | str, float]:
+    """Return the means over seeds, from a row per seed and a column per worker. Each seed has its own worst worker."""
+    summaries = {"mean": accuracies.mean(axis="columns", skipna=False), "worst": accuracies.min(axis="columns")}
+    return accuracies.assign(**summaries).mean(skipna=False).dropna().to_dict()
 
 
-def _measured(row: Row) -> dict[int | str, float]:
-    """Return the means over the seeds. As in the tables, each seed has its own worst worker."""
-    seeds = [_with_summaries(run.ends("test_accuracy")) for run in row.runs.values()]
-    return {name: 100 * fmean(seed[name] for seed in seeds) for name in seeds[0]} if seeds else {}
+def _full_size_runs(folder: Path) -> pd.DataFrame:
+    """Return each worker's last row in the six experiments' runs on CIFAR-10, without the parts of AL-DSGD."""
+    logs = [log for study in paper_studies() if len(log := load_log(study.name, folder, "paper"))]
+    ends = last_epoch(pooled(pd.concat(logs, ignore_index=True))).drop_duplicates(["key", "worker"])
+    return ends[(ends["dataset"] == "CIFAR-10") & ends[["c1", "c2", "p1", "p2"]].ne(0).all(axis="columns")]
 
 
 def states(folder: Path) -> Iterator[_State]:
     """Yield the state of every choice, with the full-size runs that a results folder has."""
     images: dict[str, str] = {}  # by their edges, which many choices share
+    ends = _full_size_runs(folder)
     for level, base, graphs in product(LEVELS, BASE_ALGORITHMS, _GRAPHS):
-        config = on_graphs(CIFAR10["paper"].but(graph=f"paper:{level}", method=base), graphs)
+        config = on_graphs(PAPER.but(graph=f"paper:{level}", method=base), graphs)
         setting = schedule_of(config)
         if (edges := repr((setting.used_edges, setting.unused_edges))) not in images:
             images[edges] = _draw_image(setting)
-        trials = Trial(base, config, AUTHORS), Trial("AL-DSGD", config.but(method="aldsgd", core=base), AUTHORS)
-        rows = load_rows([(trial, [0]) for trial in trials], [folder], FURTHER_SEEDS)
-        base_row, led_row = pooled(Results("paper", rows, folder=folder)).rows
+        here = ends[(ends["graph"] == config.graph) & (ends["graphs"] == graphs)]
+        without_leaders, with_leaders = (
+            100 * here[here[column] == base].pivot(index="key", columns="worker", values="test_accuracy")
+            for column in ("algorithm", "core")
+        )
         yield _State(
             key=f"{level}/{base}/{graphs}",
-            base_name=wording.BASE_NAMES[base],
+            base_name=BASE_NAMES[base],
             setting=setting,
             image=images[edges],
             groups=sorted(setting.groups.members, key=len),
             cut_off=outside_largest_group(setting.groups.members),
-            predicted=_with_summaries(predicted_accuracies(config)),
-            measured=_measured(base_row),
-            with_leaders=_measured(led_row),
-            num_runs=(len(base_row.runs), len(led_row.runs)),
+            predicted=_means(pd.DataFrame([predicted_accuracies(config)])),
+            measured=_means(without_leaders),
+            with_leaders=_means(with_leaders),
+            num_runs=(len(without_leaders), len(with_leaders)),
         )

@@ -4,13 +4,15 @@ import re
 import tempfile
 from collections.abc import Sequence
 from functools import partial
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 
 import jinja2
 from markdown_it import MarkdownIt
 from markupsafe import Markup
 
-from aldsgd.records.listings import MissingRuns
+from aldsgd.records.listings import MissingRuns, NoExperiments
 from aldsgd.support.errors import amount
 from aldsgd.support.forked import run_all
 from aldsgd.support.outputs import write_output
@@ -19,14 +21,13 @@ from aldsgd.tables.escaping import printable
 from aldsgd.tables.layouts import numbered_title
 from experiments.report.claim_verdicts import finding
 from experiments.report.layouts import join_tables
-from experiments.report.paper.full_size import ANNOUNCED, FullSizeRuns
-from experiments.report.paper.wording import signed
+from experiments.report.paper.full_size import ANNOUNCED
+from experiments.study.catalogue import folder_logs
 from experiments.study.changed import changed_experiments
-from experiments.study.definition import Study
 from figures.common import holds_committed_runs
 from figures.page import explorer
 from figures.page.folder import INDEX, replace_page
-from figures.page.sections import Section, Writer
+from figures.page.sections import PLACEHOLDER, Section, Writer
 from figures.worker_curves import logs_outside_experiments
 
 _README = Path(__file__).parents[2] / "README.md"
@@ -47,21 +48,21 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         lstrip_blocks=True,
     )
     environment.globals.update(is_heading=is_heading, numbered_title=numbered_title, announced=ANNOUNCED)
-    environment.globals.update(worker_columns=WORKER_COLUMNS, signed=signed, amount=amount)
-    runs = FullSizeRuns.load(results) if is_ours else None
+    environment.globals.update(worker_columns=WORKER_COLUMNS, placeholder=PLACEHOLDER, amount=amount)
     return environment.get_template("index.html.jinja").render(
         folder=printable(results.resolve().name),
         sections=sections,
-        runs=runs,
-        finding=finding(results) if runs else "",
-        limitations=_read_limitations() if runs else "",
+        has_versions=any(part.versions for section in sections for part in section.parts),
+        is_ours=is_ours,
+        finding=finding(results) if is_ours else "",
+        limitations=_read_limitations() if is_ours else "",
         controls=explorer.controls(),
-        states=list(explorer.states(results)) if runs else [],
+        states=list(explorer.states(results)) if is_ours else [],
     )
 
 
-def write_page(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
-    """Draw and tabulate some studies of a results folder. Return the figures, the tables and, last, the page.
+def write_page(results: Path, out: Path, width: float) -> list[Path]:
+    """Draw and tabulate the logs of a results folder. Return the figures, the tables and, last, the page.
 
     Only the project's own folder gets our finding and our answers. Any other folder also gets its single runs.
 
@@ -69,40 +70,29 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
         MissingRuns: there is nothing to show.
     """
     with tempfile.TemporaryDirectory() as folder:
-        written = _build(results, Path(folder), width, studies)
+        written = _build(results, Path(folder), width)
         copies = replace_page(Path(folder), out)
     return [copies[path.name] for path in written]
 
 
-def _users_sections(writer: Writer, studies: Sequence[Study]) -> list[Section]:
-    """Return the experiments that the user has started, and then those that only share runs with them.
-
-    One of the latter is left out if it is incomplete and has no run to add.
-    """
-    loaded = [(study, study.load(writer.results)) for study in studies]
-    started = run_all([partial(writer.study_section, study) for study, results in loaded if results.listed])
-    sections = list(filter(None, [*started, *map(writer.changed_section, changed_experiments(writer.results))]))
-    shown = _keys_of(sections)
-    others = [
-        partial(writer.study_section, study)
-        for study, results in loaded
-        if not results.listed and (not results.num_missing or any(run.key not in shown for *_, run in results))
-    ]
-    return [*sections, *filter(None, run_all(others))]
+def _study_sections(writer: Writer) -> list[Section]:
+    """Return a section for each study that was run in a folder. Of our own, only the six experiments get one."""
+    try:
+        logs = folder_logs(writer.results, paper_only=writer.with_answers)
+    except NoExperiments:
+        return []
+    by_study = [(study, [log for _, log in own]) for study, own in groupby(logs, itemgetter(0))]
+    # The six experiments show all runs of the grid.
+    return run_all([partial(writer.study_section, *each) for each in by_study if each[0].name != "paper_grid"])
 
 
-def _keys_of(sections: Sequence[Section]) -> set[str]:
-    return {key for section in sections for part in section.parts for key in part.keys}
-
-
-def _build(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
+def _build(results: Path, out: Path, width: float) -> list[Path]:
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
-    if is_ours:
-        sections = list(filter(None, run_all([partial(writer.study_section, study) for study in studies])))
-    else:
-        sections = _users_sections(writer, studies)
-    logs = [] if is_ours else logs_outside_experiments(results, _keys_of(sections))
+    sections = _study_sections(writer)
+    sections += [] if is_ours else filter(None, map(writer.changed_section, changed_experiments(results)))
+    shown = {key for section in sections for part in section.parts for key in part.keys}
+    logs = [] if is_ours else logs_outside_experiments(results, shown)
     if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
         sections.append(writer.runs_section(logs))
     if not sections:
