@@ -13,6 +13,7 @@ from markdown_it import MarkdownIt
 from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns, NoExperiments
+from aldsgd.records.log_files import is_bundled
 from aldsgd.support.errors import amount
 from aldsgd.support.forked import run_all
 from aldsgd.support.outputs import write_output
@@ -24,7 +25,6 @@ from experiments.report.layouts import join_tables
 from experiments.report.paper.full_size import ANNOUNCED
 from experiments.study.catalogue import folder_logs
 from experiments.study.changed import changed_experiments
-from figures.common import holds_committed_runs
 from figures.page import explorer
 from figures.page.folder import INDEX, replace_page
 from figures.page.sections import PLACEHOLDER, Section, Writer
@@ -87,7 +87,7 @@ def _study_sections(writer: Writer) -> list[Section]:
 
 
 def _build(results: Path, out: Path, width: float) -> list[Path]:
-    is_ours = holds_committed_runs(results)
+    is_ours = is_bundled(results)
     writer = Writer(results, out, width, with_answers=is_ours)
     sections = _study_sections(writer)
     sections += [] if is_ours else filter(None, map(writer.changed_section, changed_experiments(results)))
