@@ -5,6 +5,7 @@ from importlib import import_module
 from pathlib import Path
 
 import pandas as pd
+import seaborn  # noqa: F401 - before a command forks, so that it is loaded only once
 
 from aldsgd.plots import style
 from aldsgd.plots.widths import PAGE_WIDTH
