@@ -174,8 +174,8 @@ def test_a_resumed_run_keeps_its_threads(every_model_gets_a_team, tmp_path, coun
     """Up to version 0.12, all checkpoints were like those with fixed threads."""
     first, resumed = (trainer("cnn", images(3, 8, 8), engine="loop") for _ in range(2))
     first.threads.limit, first.threads.is_fixed = count, is_fixed
-    first.train_epoch(0)
-    first.save(Checkpoints(tmp_path), 1, [])
+    rows = first.record(1, first.train_epoch(0))
+    first.save(Checkpoints(tmp_path), 1, rows)
     resumed.run(checkpoints=tmp_path)
     assert resumed.begun_steps and resumed.threads.divide() == first.threads.divide()
 
