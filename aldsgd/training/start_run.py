@@ -16,6 +16,7 @@ from torch import nn
 
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
@@ -138,7 +139,7 @@ def train(
     checked_switches({"progress": progress})
     check_task(data, loss)
     chosen = Settings(**settings)
-    with TURN:
+    with TURN, torch_threads(1):
         algorithm = checked_without_trace(algorithm)
     if isinstance(build, str):
         result = train(algorithm, models.for_data(build, data), data, progress, loss, on_record, **settings)

@@ -15,6 +15,7 @@ from torch import Tensor
 from aldsgd.engines.layers import hooked, is_standard
 from aldsgd.engines.loop import most_threads
 from aldsgd.engines.threaded import Team, torch_threads, without_spinning
+from aldsgd.support.machine import available_cores
 from aldsgd.training.engine_choice import count_pass
 from aldsgd.workers.flat_models import lent
 from aldsgd.workers.virtual_workers import Workers, forked
@@ -46,8 +47,9 @@ class Threads:
     """
 
     def __init__(self, workers: Workers, inputs: Tensor, together: int, *, is_fixed: bool) -> None:
-        self.workers, self.inputs, self.together = workers, inputs, together
-        self.limit, self.is_fixed = torch.get_num_threads(), is_fixed
+        self.workers, self.inputs, self.together, self.is_fixed = workers, inputs, together, is_fixed
+        # Torch does not know the quota of a container or a batch job.
+        self.limit = torch.get_num_threads() if is_fixed else min(torch.get_num_threads(), available_cores())
 
     @cached_property
     def _operations(self) -> float:

@@ -336,7 +336,8 @@ class Trainer:
 
             common |= common_of(self.algorithm, self.settings, self.samples, self.local)
             check_processes_agree(self.network, self.algorithm, self.settings, self.workers, common)
-        self.workers.join()  # undoes ``_finish``, in case this trainer has run before
+        with self.threads.applied(with_team=False):
+            self.workers.join()  # undoes ``_finish``, in case this trainer has run before
         for module in self.workers.modules:
             out_of_units(module)
         store, self.begun, rows = None, 0, list[dict]()

@@ -65,7 +65,7 @@ SERIAL_SHARE, EXCHANGE_SECONDS = 0.05, 0.003
 #: Between GPUs, a step also sends about so many models in turn, at the bytes per second of PCI Express.
 MESSAGES_PER_STEP, GPU_LINK_SPEED = 3, 1e10
 #: The parameters of the networks that are large enough for their memory and their messages to matter.
-PARAMETERS = {"wrn28_10": 36.5e6, "wrn28_10_authors": 36.5e6, "vgg16_bn": 14.7e6}
+PARAMETERS = {"wrn28_10": 36.5e6, "wrn28_10_authors": 36.5e6, "vgg16_bn": 14.7e6, "resnet50_narrow": 0.55e6}
 #: A worker keeps about so many copies of its parameters: gradient, optimizer state, method state and messages.
 PARAMETER_COPIES = 8
 
@@ -78,7 +78,6 @@ class Workload:
         samples: The number of training samples.
         sample_ms: The time of plain PyTorch for one sample on one core.
         fusable: Whether the fused engine is the fastest for a long run.
-        deterministic: Whether the model draws no random numbers, so that threads can share the workers.
         process_bytes: The memory of a process, without its workers.
         worker_bytes: The memory of each worker.
     """
@@ -88,7 +87,6 @@ class Workload:
     fusable: bool = False
     process_bytes: float = 1.3e9
     worker_bytes: float = 0.0
-    deterministic: bool = True
 
     def plain_seconds(self, epochs: int) -> float:
         """Return how long plain PyTorch needs for so many epochs on one core."""
@@ -155,7 +153,7 @@ def fused_threads(config: RunConfig, execution: Execution, workload: Workload) -
     This only predicts the run's own choice, because that engine is faster and scales differently.
     """
     processes = max(launched(), execution.processes)
-    usable = max(1, config.workers // processes) if workload.deterministic else 1
+    usable = max(1, config.workers // processes)
     engine = execution.engine
     if engine == "auto" and workload.fusable:  # its convolutions fill whole vectors
         seconds, threads = workload.plain_seconds(config.epochs), threads_of(execution) if processes == 1 else 1

@@ -108,7 +108,7 @@ def prepare(config: RunConfig, execution: Execution, world: World | None = None)
     settings = config.settings(device, "auto" if execution.engine_reason else execution.engine)
     trainer = trainer_for(algorithm, build, data, settings, network=network)
     if execution.threads:
-        trainer.threads.is_fixed = not execution.divides_threads
+        trainer.threads.limit, trainer.threads.is_fixed = execution.threads, not execution.divides_threads
     if execution.engine_reason and execution.engine != "auto":
         trainer.preferred_engine = Choice(execution.engine, execution.engine_reason)
     if is_predictable(config) and (timed := tabulated_workload(config)).fusable:

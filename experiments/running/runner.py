@@ -40,7 +40,6 @@ from experiments.running.dispatch import (
     train_as_placed,
 )
 from experiments.running.download_hint import print_download_hint
-from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import lacks_state, start_from_kept_states
 from experiments.running.forecast import Forecast, announce
@@ -295,6 +294,4 @@ def prepare_process(execution: Execution, world: "World") -> None:
         raise ConfigError(f"--device {world.device} cannot be used ({str(error).splitlines()[0]})") from None
     if execution.threads is not None:
         torch.set_num_threads(execution.threads)
-    elif execution.all_cores and torch.get_num_threads() > cores():  # torch does not know a container's quota
-        torch.set_num_threads(cores())
     prepare_device(world.device, execution.deterministic)

@@ -32,7 +32,6 @@ from experiments.running.dispatch import (
     stop_requests,
     train_as_placed,
 )
-from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace
 from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
@@ -146,8 +145,8 @@ def work(connection: Connection, placement: Placement, started: float | None) ->
     survive_closed_terminal(has_hung_up)
     avoid_tqdm_semaphore()
     execution = placement.common
-    alone = execution.all_cores and execution.jobs == 1
-    torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
+    if not execution.all_cores or execution.jobs > 1:
+        torch.set_num_threads(execution.threads or 1)
     store, sending = RunStore(execution.results), threading.Lock()
     # The epochs of runs side by side would fill the screen.
     quiet = execution.quiet or execution.gpus is None or execution.jobs > 1

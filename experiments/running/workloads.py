@@ -81,7 +81,6 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
         for layer in model.modules():
             if not any(layer.children()):
                 layer.register_forward_hook(note_size)
-        generator = torch.get_rng_state()
         counted_ms = 1000 * count_operations(model, inputs) / OPERATIONS_PER_SECOND
         # Training keeps every activation of a batch. Evaluation keeps a few, of a larger batch.
         activations = (config.batch * sum(sizes) + 4 * STATISTICS_BATCH * max(sizes)) / len(inputs)
@@ -92,6 +91,5 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
             fusable=known.fusable or is_fusable,
             process_bytes=TORCH_BYTES + whole.train_inputs.nbytes + whole.test_inputs.nbytes + scale * activations,
             worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
-            deterministic=torch.equal(generator, torch.get_rng_state()),
         )
     return Workload(samples=0, sample_ms=0.0)

@@ -93,7 +93,7 @@ def small(monkeypatch, tmp_path):
 
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
-    (bench, "speed", [], 20),
+    (bench, "speed", [], 22),
     (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
 ])  # fmt: skip

@@ -29,6 +29,7 @@ from tests.helpers.calling import call
 def two_default_threads(monkeypatch):
     for name in ("OMP_NUM_THREADS", "MKL_NUM_THREADS"):
         monkeypatch.delenv(name, raising=False)
+    monkeypatch.setattr(threads, "available_cores", lambda: 2)
     with torch_threads(2):
         yield
         assert torch.get_num_threads() == 2

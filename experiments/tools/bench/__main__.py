@@ -4,7 +4,7 @@
 
 Run it on an idle machine. It takes about five minutes, and writes bench/speed.csv. It compares:
 
-- train and Trainer with the same work in plain PyTorch, on random data;
+- train and Trainer with the same work in plain PyTorch, on random data, also as two copies that share the cores;
 - Trainer and DecentralizedOptimizer on two processes with DistributedDataParallel;
 - a sweep, and a tuned comparison in the library, with the same in one job.
 
@@ -25,7 +25,7 @@ def main(_session: object) -> None:
     p.add_argument("--quick", action="store_true", help="leave out the largest models")
     other = p.add_mutually_exclusive_group()
     other.add_argument("--engines", action="store_true", help="measure only the CPU engines")
-    other.add_argument("--cores", action="store_true", help="measure only the paper's network on all cores")
+    other.add_argument("--cores", action="store_true", help="measure only on all cores, alone and as two copies")
     other.add_argument("--network", action="store_true", help="measure only the steps on two processes")
     other.add_argument("--own-loop", action="store_true", help="measure only DecentralizedOptimizer")
     other.add_argument("--tuning", action="store_true", help="measure only aldsgd.compare with two jobs")

@@ -9,10 +9,10 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from functools import partial
 from itertools import chain, count
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import torch
 from torch import nn
@@ -20,6 +20,7 @@ from torch import nn
 from aldsgd import DPSGD
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data, load
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.graphs import line, ring
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
@@ -92,6 +93,7 @@ TRAIN = (
     Case("gru", TOKENS, 8, 2),
 )
 TRAINER = (Case("resnet_small", COLOUR, 8, 4), PAPER._replace(workers=4, steps=1))
+SHARED = (Case("mlp", GREY, 8, 2), Case("resnet_small", COLOUR, 8, 1))
 ENGINES = ("loop", "stacked", "fused")
 
 
@@ -104,16 +106,6 @@ def result(interface: str, case: object, seconds: float, baseline: str = "", bas
         comparison = f" {times['speedup']:6.2f} x  {baseline}"
     print(f"{interface:10s} {case!s:48s} {seconds:8.4f} s{comparison}", flush=True)
     return {"interface": interface, "case": str(case), **times, "cores": available_cores()}
-
-
-@contextmanager
-def with_threads(threads: int) -> Iterator[None]:
-    before = torch.get_num_threads()
-    torch.set_num_threads(threads)
-    try:
-        yield
-    finally:
-        torch.set_num_threads(before)
 
 
 def timed(work: Callable[[], object]) -> float:
@@ -154,7 +146,7 @@ def measure_train(repeats: int, *, quick: bool) -> Iterator[dict]:
         for _ in range(10):
             plain.epoch()
 
-    with with_threads(1):
+    with torch_threads(1):
         seconds = medians({"ours": partial(train, method, build, data, epochs=10, lr=LR), PLAIN: plain_call}, repeats)
         yield result("train", f"{SHORT}, 8 x 8 images, a whole call", seconds["ours"], PLAIN, seconds[PLAIN])
         for case in TRAIN:
@@ -163,19 +155,19 @@ def measure_train(repeats: int, *, quick: bool) -> Iterator[dict]:
                 yield result("train", case, ours, PLAIN, theirs)
 
 
-def time_training(case: Case, engines: tuple[str, ...], repeats: int) -> dict[str, float]:
+def time_training(case: Case, engines: tuple[str, ...], repeats: int, **options: Any) -> dict[str, float]:
     """Return the median seconds of a step of ``Trainer`` with each engine, and of plain PyTorch."""
     method, build, data, bn_images = case.prepare()
     ways: dict[str, Callable] = {PLAIN: PlainTraining(build, data, case.workers, bn_images=bn_images).train}
     for engine in engines:
         trainer = trainer_for(method, build, data, Settings(epochs=EPOCHS, lr=LR, engine=engine))
         ways[engine] = partial(next, map(trainer.train_epoch, count()))
-    return {way: seconds / case.steps for way, seconds in medians(ways, repeats).items()}
+    return {way: seconds / case.steps for way, seconds in medians(ways, repeats, **options).items()}
 
 
 def measure_engines(repeats: int) -> Iterator[dict]:
     """A step of ``Trainer`` on one core, with each engine that a user can name."""
-    with with_threads(1):
+    with torch_threads(1):
         for case in TRAINER:
             seconds = time_training(case, ENGINES, repeats)
             for engine in ENGINES:
@@ -191,8 +183,8 @@ def run_python(*arguments: str) -> None:
 
 
 def measure_cores(repeats: int, data: str | None) -> Iterator[dict]:
-    """A step of the paper's network on all cores: in the library and, given CIFAR-10, in a script."""
-    with with_threads(available_cores()):
+    """A step of the paper's network on all cores: in the library and, given CIFAR-10, in a script. Then two copies."""
+    with torch_threads(available_cores()):
         seconds = time_training(PAPER, ("auto",), repeats)
     yield result("Trainer", f"{PAPER}, a step, all cores", seconds["auto"], PLAIN, seconds[PLAIN])
     if data:
@@ -205,6 +197,15 @@ def measure_cores(repeats: int, data: str | None) -> Iterator[dict]:
             [run] = RunStore(folder).runs()
         step = (run.final["seconds_compute"] + run.final["seconds_mixing"]) / run.final["step"]
         yield result("script", f"{PAPER}, a step, all cores", step, PLAIN, seconds[PLAIN])
+    for case, seconds in zip(SHARED, on_ranks(2, time_copy, repeats), strict=True):
+        yield result("Trainer", f"{case}, a step, two copies on all cores", seconds["auto"], PLAIN, seconds[PLAIN])
+
+
+def time_copy(_world: object, repeats: int) -> list[dict[str, float]]:
+    """Time each case with the default threads, while another process does the same."""
+    del os.environ["OMP_NUM_THREADS"]
+    with torch_threads(available_cores()):
+        return [time_training(case, ("auto",), repeats, together=torch.distributed.barrier) for case in SHARED]
 
 
 def measure_processes(repeats: int, interfaces: tuple[str, ...]) -> Iterator[dict]:
