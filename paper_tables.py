@@ -35,7 +35,7 @@ from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.missing import warn_of_missing_runs
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.study.catalogue import BUNDLED, folder_for, load_log, recorded_studies, study_named
+from experiments.study.catalogue import BUNDLED, folder_for, load_log, recorded_studies, refresh_logs, study_named
 from experiments.study.lookup import loading_once
 
 #: Option -> those that it leaves nothing to do.
@@ -197,6 +197,8 @@ def main(arguments: list[str] | None = None) -> int:
             for other in others:
                 if None not in (getattr(options, name), getattr(options, other)):
                     raise ConfigError(f"--{other.replace('_', '-')} has no effect with --{name}; leave one of them out")
+        if options.results:
+            refresh_logs(options.results)
         options.results = options.results or folder_for([options.table] if options.table else [], paper=options.paper)
         out = options.into or options.out
         if options.claims and out is None:  # the project's page never gets a user's results

@@ -5,7 +5,7 @@ any other mean over fewer seeds than its row has gives their count.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Literal
 
@@ -17,6 +17,7 @@ from aldsgd.tables.setting import span
 
 #: A row of a table: heading -> cell.
 Line = dict[str, Cell | str]
+_Run = Mapping[str, Any]
 DIVERGED = "A row that says diverged has no mean, because the training of at least one seed diverged."
 
 
@@ -82,21 +83,21 @@ ACCURACY = Column(scale=100)
 GAIN = Column(scale=100, digits=2, interval=True, over="baseline", unit="points")
 
 
-def _mean_cell(row: pd.DataFrame, block: pd.DataFrame, name: str, column: Column, key: str) -> Estimate:
-    """Return the cell of one quantity. ``row`` has the runs of one row, and ``block`` those of its block."""
-    values, no_mean = row[name].astype(float), Interval(math.nan, math.nan, len(row))
-    if column.over in row and row[column.over].fillna("").eq("").all():
+def _mean_cell(row: Sequence[_Run], name: str, column: Column, diverged: Collection[tuple[str, int]]) -> Estimate:
+    """Return the cell of one quantity. ``diverged`` has the name and the seed of each diverged run of the block."""
+    no_mean = Interval(math.nan, math.nan, len(row))
+    subtracted = [(run.get(column.over), run["seed"]) for run in row]
+    if column.over in row[0] and all(pd.isna(other) or not other for other, _ in subtracted):
         return column.cell(None)
-    if diverged := row["diverged"].sum():
-        return column.cell(no_mean, _diverged(diverged, len(row)))
-    if column.over in row:
-        subtracted = block[block[key].isin(row[column.over]) & block["seed"].isin(row["seed"])]
-        if subtracted["diverged"].any():
-            return column.cell(no_mean, "baseline diverged")
-    if column.is_cost and (missed := values.isna().sum()):
+    if count := sum(run["diverged"] for run in row):
+        return column.cell(no_mean, _diverged(count, len(row)))
+    if any(other in diverged for other in subtracted):
+        return column.cell(no_mean, "baseline diverged")
+    values = [run[name] for run in row if pd.notna(run[name])]
+    if column.is_cost and (missed := len(row) - len(values)):
         return column.cell(None) if column.over else column.cell(no_mean, f"{missed} of {len(row)} seeds miss it")
-    cell, count = column.of(values.dropna()), values.count()
-    return replace(cell, form=lambda _: f"{cell} (n = {count})") if 0 < count < len(row) else cell
+    cell = column.of(values)
+    return replace(cell, form=lambda _: f"{cell} (n = {len(values)})") if 0 < len(values) < len(row) else cell
 
 
 def _mark_best(lines: Sequence[Line], name: str, column: Column) -> None:
@@ -120,21 +121,26 @@ def mean_lines(
     runs: pd.DataFrame, columns: Mapping[str, Column], keys: Sequence[str] = ("method",), *, with_seeds: bool = False
 ) -> list[Line]:
     """Return the rows of ``means_table``, for a table that has further rows or another arrangement."""
+    # Plain dictionaries, since slicing a frame for each of thousands of cells takes seconds.
+    needed = {"block", "diverged", "seed", *keys, *columns, *(column.over for column in columns.values())}
+    blocks: dict[str, dict[tuple[str, ...], list[_Run]]] = {}
+    for run in runs[[name for name in runs if name in needed]].to_dict("records"):
+        names = tuple("" if pd.isna(run[key]) else str(run[key]) for key in keys)
+        blocks.setdefault(run.get("block", ""), {}).setdefault(names, []).append({"diverged": False} | run)
     lines: list[Line] = []
-    runs = runs.assign(block=runs.get("block", ""), diverged=runs.get("diverged", False))
-    for title, block in runs.groupby("block", sort=False):
-        own, counts = [], []
-        for names, row in block.groupby(list(keys), sort=False, dropna=False):
-            if row["seed"].duplicated().any():
+    for title, rows in blocks.items():
+        diverged = {(names[0], run["seed"]) for names, row in rows.items() for run in row if run["diverged"]}
+        own = []
+        for names, row in rows.items():
+            if len({run["seed"] for run in row}) < len(row):
                 raise ValueError(f"the row {names} has a seed twice, which would narrow its interval")
-            line: Line = {key: "" if pd.isna(name) else str(name) for key, name in zip(keys, names, strict=True)}
+            line: Line = dict(zip(keys, names, strict=True))
             line |= {"seeds": Cell(len(row))} if with_seeds else {}
-            own.append(line | {name: _mean_cell(row, block, name, column, keys[0]) for name, column in columns.items()})
-            counts.append(len(row))
+            own.append(line | {name: _mean_cell(row, name, column, diverged) for name, column in columns.items()})
         for name, column in columns.items():
             if column.better and not column.over:
                 _mark_best(own, name, column)
-        lines += [heading_row(keys[0], f"{title} ({span(counts, 'seed')})"), *own] if title else own
+        lines += [heading_row(keys[0], f"{title} ({span(map(len, rows.values()), 'seed')})"), *own] if title else own
     return lines
 
 

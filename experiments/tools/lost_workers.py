@@ -240,6 +240,13 @@ def measured(runs: int, links: bool) -> Iterator[dict[str, Any]]:
         yield row(RESTARTED, 0, restarted)
 
 
+#: The recorded name of a case -> its name in the table, if that is another.
+SPOKEN = {
+    "the same, which leaves steps out": "one at half speed, local steps, skipping steps",
+    RESTARTED: "one killed, torchrun restarts all workers",
+}
+
+
 def table(root: Path) -> Table:
     """A row for each case. Raises ConfigError where nothing is recorded."""
     import pandas as pd
@@ -251,9 +258,9 @@ def table(root: Path) -> Table:
         bad = own["hung"].fillna(0) + own["failed"] > 0
         rows.append(
             {
-                "case": name,
+                "case": SPOKEN.get(name, name),
                 "runs": str(len(own)),
-                "hung, failed or apart": str(int((bad | (own["one_run"] == 0)).sum())),
+                "hung, failed or split": str(int((bad | (own["one_run"] == 0)).sum())),
                 "seconds": Cell(own["seconds"].median(), "{:.1f}".format),
                 "longest step (s)": Cell(own["pause"].max(), "{:.1f}".format) if own["pause"].any() else "",
                 "averaged model": Cell(100 * own["averaged"].median(), "{:.1f}".format),
@@ -265,11 +272,6 @@ def table(root: Path) -> Table:
         "percent. For a case with several runs, the table gives the longest step and the worst worker of all runs, "
         "and the median of the other values. 'Split' means that the remaining workers did not end as one group.",
         rows,
-        shown={
-            "hung, failed or apart": "hung, failed or split",
-            "the same, which leaves steps out": "one at half speed, local steps, skipping steps",
-            RESTARTED: "one killed, torchrun restarts all workers",
-        },
     )
 
 
