@@ -12,6 +12,7 @@ import pandas as pd
 
 from aldsgd.logs import last_epoch, over_workers
 from aldsgd.records.runs import Run
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import WHEN
 from aldsgd.tables.cells import Table
 from aldsgd.tables.curves import Quantity
@@ -63,6 +64,8 @@ def versus(**fields: Any) -> PerRun:
     """
 
     def names(runs: pd.DataFrame) -> pd.Series:
+        for name in fields.keys() - set(runs):
+            raise ConfigError(f"the runs have no field {name!r} by which to find a baseline")
         wanted = runs[["condition", "graphs"]].assign(
             **{name: value(runs) if callable(value) else value for name, value in fields.items()}
         )

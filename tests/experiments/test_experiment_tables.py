@@ -8,6 +8,7 @@ import warnings
 from pathlib import Path
 from types import SimpleNamespace
 
+import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
@@ -17,37 +18,33 @@ from aldsgd.plots import widths
 from aldsgd.records import provenance
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.tables.cells import PERCENT
+from aldsgd.tables.headings import shown_label
 from baselines.discovery import VARIANTS
-from experiments.all import labelled, plan_commands
-from experiments.report.columns import Line
-from experiments.report.links import seconds_on, target_of
-from experiments.report.runs import Experiment, rate_of
+from experiments.all import labelled, plan_studies
+from experiments.report.study_table import learning_rate, study_runs
 from experiments.report.tables.searches import chosen
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
 from experiments.searches.own_rates import FINALISTS
+from experiments.settings import CIFAR10, CIFAR100, MID, MID_SEEDS
 from experiments.shared.rates import LEADERS, LONGER, by_setting, own_rate
 from experiments.shared.scales import (
-    CIFAR10,
-    CIFAR100,
-    MID,
     MID_FASHION,
-    MID_SEEDS,
     PROPOSED,
     SMALL,
     TUNING_SEED,
 )
 from experiments.shared.setups.paper import islands
-from experiments.studies.common.leader_table import COLUMNS
+from experiments.studies.common import leader_table
+from experiments.studies.extended.communication import seconds_on
 from experiments.studies.robustness import half_rates
-from experiments.study.catalogue import listed_study
-from experiments.study.results import ListedTrial, Results, Row
+from experiments.study.catalogue import load_log, study_named, with_extended
+from experiments.study.log import listed_log
 from figures import all as figures
 from tests.helpers.calling import state_of_checkout
-from tests.helpers.pretended_runs import run_of
+from tests.helpers.recorded_tables import network_row, record
 from tests.helpers.studies import script_modules
 
 pytestmark = [
@@ -58,12 +55,17 @@ pytestmark = [
 ]
 
 ROOT = Path(__file__).parents[2]
-EXPERIMENTS = tuple(name for name in script_modules() if listed_study(name).in_all)
+STUDIES = [study for name in script_modules() for study in with_extended(study_named(name))]
+EXPERIMENTS = tuple(study.name for study in STUDIES if study.is_listed and study.in_all)
 
 
 def plan(names, options):
-    plans, _ = plan_commands({name: [listed_study(name)] for name in names}, options, "results")
-    return {name: list(run_list.runs) for name, (run_list,) in plans.items()}
+    run_lists, _ = plan_studies([*map(study_named, names)], options, "results")
+    return {run_list.name: list(run_list.runs) for run_list in run_lists}
+
+
+def script_of(name):
+    return script_modules()[name.removesuffix("_extended")]
 
 
 @pytest.fixture(scope="module")
@@ -81,7 +83,7 @@ def smoke(tmp_path_factory):
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)
     for name, runs in entries.items():
-        conditions = {trial.label: trial.comparison for trial in listed_study(name).trials_of_seed("smoke", 0)}
+        conditions = {trial.label: trial.comparison for trial in study_named(name).trials_of_seed("smoke", 0)}
         conditions = {label: condition for label, condition in conditions.items() if condition}
         listed = [(label, seed, config.record()) for label, seed, config in runs]
         write_experiment(root, name, "smoke", listed, conditions)
@@ -94,11 +96,11 @@ def test_every_experiment_has_a_table_and_a_figure(smoke, tmp_path, monkeypatch)
     written = {path.name for path in figures.draw(smoke, tmp_path, only=EXPERIMENTS)}
     for name in EXPERIMENTS:
         table = paper_tables.table(name, smoke)
-        labels = {label for label, _, _ in load_experiment(smoke, name)}
-        assert "preset smoke" in table.caption and "no conclusion" in table.caption
-        if name == "published":  # what rotation and leaders add stands below the labels
+        labels = {shown_label(label) for label, _, _ in load_experiment(smoke, name)}
+        assert "no conclusion" in table.caption
+        if name == "main_result_extended":  # what rotation and leaders add stands below the labels
             assert set(table.rows.iloc[:-5, 0]) == labels and len(table.rows) == len(labels) + 5
-        elif name not in ("sparsity", "sensitivity"):
+        elif name not in ("sparsity_extended", "sensitivity"):
             assert table.rows.iloc[:, 0].tolist() == list(
                 dict.fromkeys(t for t in table.rows.iloc[:, 0] if t in labels)
             )
@@ -114,9 +116,9 @@ def test_heads_count_the_runs_of_their_presets():
             counts.setdefault(name, []).append(len({json.dumps(config.record()) for _, _, config in runs}))
     assert counts
     for name, expected in counts.items():
-        if "STUDY" in vars(script_modules()[name]):  # experiments/README.md counts the runs of the paper's scripts
+        if "STUDY" in vars(script_of(name)):  # experiments/README.md counts the runs of the paper's scripts
             continue
-        head = " ".join(script_modules()[name].__doc__.split())
+        head = " ".join(script_of(name).__doc__.split())
         assert [int(n) for n in re.findall(r"(?:;|mid:) (\d+) runs", head)] == expected, name
 
 
@@ -124,17 +126,17 @@ def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     """For each network of theirs that was trained so, the mean over the seeds, as in the table."""
     table = paper_tables.table("alone", ROOT / "results").rows
     reached = {
-        row["method"].split(",")[0]: f"{row['mean worker (%)'].value.mean:.1f} %" for row in table.to_dict("records")
+        row["configuration"].split(",")[0]: f"{row['mean worker'].value.mean:.1f} %" for row in table.to_dict("records")
     }
     assert set(reached) == {"resnet_small", "cnn"}
     found = set()
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
         models = {c.model for _, _, c in runs if c.dataset == "cifar10" and not c.train_images} & set(reached)
-        head = " ".join(script_modules()[name].__doc__.split())
-        if "STUDY" in vars(script_modules()[name]):
+        head = " ".join(script_of(name).__doc__.split())
+        if "STUDY" in vars(script_of(name)):
             head = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
         assert all(reached[model] in head for model in models), name
-        found |= {name} if models else set()
+        found |= {name.removesuffix("_extended")} if models else set()
     assert found >= {"final_accuracy", "convergence", "communication", "baseline_audit", "sparsity", "momentum"}
 
 
@@ -148,10 +150,12 @@ def test_smoke_presets_are_small(smoke):
 
 def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
     for folder in ("first", "second"):
-        for name in ("convergence", "sensitivity", "baseline_audit"):
-            figures.figures_named(smoke, name)[0](smoke, tmp_path / folder)
+        for name in ("convergence_extended", "sensitivity", "baseline_audit_extended"):
+            figures.selected(smoke, name)[0](smoke, tmp_path / folder)
             (tmp_path / folder / f"{name}.table").write_text(paper_tables.render(name, smoke), encoding="utf-8")
-    assert len(list((tmp_path / "first").glob("[!.]*"))) == 15  # a PDF, a PNG, two captions and a table of each
+    assert (
+        len(list((tmp_path / "first").glob("[!.]*"))) == 18
+    )  # a PDF, a PNG, two captions, the source and a table of each
     for path in sorted((tmp_path / "first").iterdir()):
         assert path.read_bytes() == (tmp_path / "second" / path.name).read_bytes(), path.name
 
@@ -166,11 +170,12 @@ def test_labels_are_display(smoke, tmp_path):
         listing["runs"] = [run | {"label": places[run["label"]]} for run in listing["runs"]]
         (tmp_path / "experiments" / f"{name}.json").write_text(json.dumps(listing))
         before, after = (paper_tables.table(name, root).rows.map(str) for root in (smoke, tmp_path))
-        assert after.equals(before.replace(places)), name
+        assert after.equals(before.replace({shown_label(label): place for label, place in places.items()})), name
 
 
 def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
-    for name in ("convergence", "sparsity", "sensitivity", "communication", "baseline_audit", "degree_effect"):
+    extended = [f"{name}_extended" for name in ("convergence", "sparsity", "communication", "baseline_audit")]
+    for name in (*extended, "sensitivity", "degree_effect"):
         entries = load_experiment(smoke, name)
         root = tmp_path / name
         (root / "runs").mkdir(parents=True)
@@ -181,7 +186,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
         assert (
             f"{len(entries) - 2} of {len(entries)} planned runs are missing" in paper_tables.table(name, root).caption
         )
-        (draw,) = figures.figures_named(root, name)
+        (draw,) = figures.selected(root, name)
         assert draw(root, tmp_path, widths.COLUMN_WIDTH)
 
 
@@ -193,16 +198,18 @@ def test_tables_and_figures_never_import_torch():
 
 
 def test_methods_are_held_to_one_target_and_one_reference_whatever_graphs_and_epochs_they_use():
-    runs = Experiment(ROOT / "results", "communication")
-    assert {"D-PSGD", "D-PSGD, three graphs", "AL-DSGD, three graphs", "MATCHA, twice the epochs"} <= set(runs.labels)
-    (target,) = {target_of(runs, row) for row in runs.rows}
-    # The tests before the last one are on other images.
-    curves = [entry.run.network["mean_accuracy"] for entry in runs.of("D-PSGD")]
-    assert target == pytest.approx(0.95 * sum(curve.iloc[-2] for curve in curves) / len(curves))
-    sooner = Experiment(ROOT / "results", "convergence")
-    expected = sooner.of("AL-DSGD, three graphs").less(sooner.of("D-PSGD"), "area")
-    rows = paper_tables.table("convergence", ROOT / "results").rows.set_index("convergence")
-    assert rows.loc["AL-DSGD, three graphs", "less D-PSGD's"].value.mean == pytest.approx(100 * expected.mean)
+    def curves(name, label):
+        """The evaluations before the last one are on other images."""
+        entries = load_experiment(ROOT / "results", name)
+        return pd.DataFrame({seed: run.series("mean_accuracy")[:-1] for own, seed, run in entries if own == label})
+
+    rows = paper_tables.table("communication_extended", ROOT / "results").rows.set_index("configuration")
+    assert {"D-PSGD", "D-PSGD, three graphs", "AL-DSGD, three graphs", "MATCHA, twice the epochs"} <= set(rows.index)
+    target = 95 * curves("communication_extended", "D-PSGD").iloc[-1].mean()
+    assert [cell.value for cell in rows["target (%)"]] == pytest.approx([target] * len(rows))
+    gains = curves("convergence_extended", "AL-DSGD, three graphs") - curves("convergence_extended", "D-PSGD")
+    cell = paper_tables.table("convergence_extended", ROOT / "results").cell("AL-DSGD, three graphs", "minus D-PSGD")
+    assert cell.value.mean == pytest.approx(100 * gains.mean(axis=None))
 
 
 def test_the_audit_marks_the_workers_that_never_exchange():
@@ -224,14 +231,15 @@ def test_a_repriced_link_is_what_training_with_it_would_record(label):
         rows[latency] = trainer.run().final
     recorded = config.but(latency=50e-6, bandwidth=1.25e9).record()
     extra = {"parameters": trainer.workers.parameters.shape[1]}
-    run = run_of([rows[50e-6]], recorded, **extra)
+    run = SimpleNamespace(meta={"extra": extra})
+    points = pd.DataFrame([recorded | rows[50e-6] | {"algorithm": config.method, "precision": "float32", "run": run}])
     expected = rows[5e-6]["modelled_compute_s"] + rows[5e-6]["modelled_communication_s"]
-    assert seconds_on(run, Link(5e-6, 1.25e8))[-1] == pytest.approx(expected, rel=1e-12)
+    assert seconds_on(points, Link(5e-6, 1.25e8))[0] == pytest.approx(expected, rel=1e-12)
 
 
 def test_the_learning_rates_are_those_that_tuning_chose():
     table = paper_tables.table("tuning", ROOT / "results")
-    chosen = set(table.rows.loc[table.rows["chosen"] == "chosen", "tuning"])
+    chosen = set(table.rows.loc[table.rows["chosen"] == "chosen", "configuration"])
     used = [setting["cpu"] for setting in (CIFAR10, CIFAR100, SMALL)]
     assert chosen == {f"{config.dataset}, lr {config.lr:g}" for config in used}
 
@@ -244,62 +252,63 @@ HALF = {"resnet_small": half_rates.MAIN} | {f"cnn, {level} %": rates for level, 
 TRIED = {("resnet_small", "MATCHA"): {0.1, 0.8}}
 
 
-def best_rates(runs):
-    """Condition or data set -> method -> the rate with the best mean worker."""
-    found = {}
-    for (place, variant), label in chosen(runs).items():
-        found.setdefault(place.removesuffix(LONGER), {})[variant] = rate_of(runs.of(label)[0].run)
-    return found
+def search(name):
+    """Return a search's runs, and condition or data set -> method -> the rate with the best mean worker."""
+    runs, best = study_runs(log := load_log(name, ROOT / "results")), {}
+    runs["rate"] = runs["run"].map(learning_rate)
+    rates = dict(zip(runs["label"], runs["rate"], strict=True))
+    for (place, variant), label in chosen(log).items():
+        best.setdefault(place.removesuffix(LONGER), {})[variant] = rates[label]
+    return runs, best
+
+
+def tried(runs, condition, variant):
+    """Return rate -> the mean worker's final accuracy."""
+    own = runs[(runs["comparison"] == condition) & (runs["variant"] == variant)]
+    return dict(zip(own["rate"], own["mean"].fillna(0), strict=True))
 
 
 def test_own_rates_are_the_best_of_their_grids_and_lie_inside_them():
-    runs = Experiment(ROOT / "results", "own_rates")
-    best = best_rates(runs)
+    runs, best = search("own_rates")
     for setting, rates in by_setting("own_rates").items():
         grids = {}
         for label, rate in rates.items():
-            ends = {rate_of(entry.run): entry.run.final["mean_accuracy"]
-                    for entry in runs.under(setting).select(variant=label)}  # fmt: skip
+            ends = tried(runs, setting, label)
             grids[label] = tuple(sorted(ends))
             assert len(ends) >= 4 and min(ends) < rate < max(ends), (setting, label)
             assert rate == best[setting][label], (setting, label)
-            first, then = HALF.get(setting, {}).get(label), [tried for tried in ends if tried >= 0.1]
+            first, then = HALF.get(setting, {}).get(label), [each for each in ends if each >= 0.1]
             assert first is None or first == max(then, key=ends.get), (setting, label)
-            again = {rate_of(entry.run) for entry in runs.under(setting + LONGER).select(variant=label)}
-            near = {tried for tried, end in ends.items() if end >= max(ends.values()) - FINALISTS}
-            whole = runs.under(setting).field("train_images") == [None]
+            again = set(tried(runs, setting + LONGER, label))
+            near = {each for each, end in ends.items() if end >= max(ends.values()) - FINALISTS}
+            whole = runs.loc[runs["comparison"] == setting, "train_images"].isna().all()
             wanted = near | TRIED.get((setting, label), set()) if len(near) > 1 and whole else set()
             assert again == wanted, (setting, label)
         assert len(set(grids.values())) == 1, setting
-    assert runs.field("seed") == [TUNING_SEED] and set(runs.field("validation")) == {5000}
+    assert set(runs["seed"]) == {TUNING_SEED} and set(runs["validation"]) == {5000}
     assert all(TUNING_SEED not in seeds for seeds in MID_SEEDS.values())
     assert MID.lr == own_rate("resnet_small", "D-PSGD") and MID_FASHION.lr == best["fashionmnist, identical"]["D-PSGD"]
 
 
 def test_rates_of_leaders_are_the_best_of_their_grids_and_lie_inside_them():
-    runs = Experiment(ROOT / "results", "leader_rates")
-    best = best_rates(runs)
+    runs, best = search("leader_rates")
     for condition, rates in LEADERS.items():
         for label, rate in rates.items():
-            grid = {rate_of(entry.run) for entry in runs.under(condition).select(variant=label)}
+            grid = tried(runs, condition, label)
             assert best[condition][label] == rate and len(grid) >= 4, (condition, label)
             assert min(grid) < rate < max(grid), (condition, label)
-    assert runs.field("seed") == [TUNING_SEED] and set(runs.field("validation")) == {5000}
+    assert set(runs["seed"]) == {TUNING_SEED} and set(runs["validation"]) == {5000}
 
 
-def test_gains_pair_seeds_and_weigh_conditions_alike():
-    def row(variant, condition, worst_by_seed):
-        config = VARIANTS[variant].changes | {"graphs": 1}
-        about = {"metrics": ("accuracy",), "higher_is_better": lambda metric: True, "meta": {}}
-        runs = {
-            seed: SimpleNamespace(final={"worst_accuracy": worst}, config=config, **about)
-            for seed, worst in enumerate(worst_by_seed)
-        }
-        return Row(ListedTrial(f"{variant}, {condition}", f"place {condition}", config), [*runs], runs)
-
-    rows = [row(PROPOSED, 0, (0.5, 0.6)), row(PROPOSED, 1, (0.3, 0.5, 0.9))]
-    rows += [row("D-PSGD", 0, (0.4, 0.4)), row("D-PSGD", 1, (0.4, 0.4, 0.1))]
-    runs = Results("cpu", rows, listed=True)
-    gain, of_dpsgd = (COLUMNS[-1].cell(Line(runs, each, PERCENT)).value for each in (rows[0], rows[2]))
+def test_gains_pair_seeds_and_weigh_conditions_alike(tmp_path):
+    worst = {(PROPOSED, 0.1): (0.5, 0.6), (PROPOSED, 0.2): (0.3, 0.5, 0.9)}
+    worst |= {("D-PSGD", 0.1): (0.4, 0.4), ("D-PSGD", 0.2): (0.4, 0.4, 0.1)}
+    entries = [
+        (f"{variant}, {lr}", *record(tmp_path, variant, seed, [network_row(value, 0.9, 0.9, 1, 1)], lr=lr)[1:])
+        for (variant, lr), values in worst.items()
+        for seed, value in enumerate(values)
+    ]
+    write_experiment(tmp_path, "mine", "cpu", entries)
+    gain, _, of_dpsgd, _ = (cell.value for cell in leader_table.table(listed_log(tmp_path, "mine")).rows.iloc[:, -1])
     assert gain.n == 2 and gain.mean == pytest.approx(7.5)  # seed 0: 10, -10; seed 1: 20, 10; seed 2 lacks a condition
     assert of_dpsgd is None

@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import pandas as pd
@@ -16,11 +17,13 @@ import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
-from aldsgd.tables.cells import Estimate, Table, Unit, number, plus_minus
+from aldsgd.tables.cells import Estimate, Table, number
 from aldsgd.tables.latex_tables import latex
 from aldsgd.tables.layouts import to_csv, to_markdown
-from experiments.report.columns import Column, Line, base_algorithm, by_label, versus
-from experiments.report.runs import Experiment
+from aldsgd.tables.means import GAIN, Column
+from aldsgd.tables.paired import Measure
+from experiments.report.study_table import base_algorithm, by_label, study_runs, versus
+from experiments.study.log import listed_log
 from figures import all as all_figures
 from figures.all import main as figures_main
 from tests.helpers.recorded_tables import ROOT, learning_curves, network_row, record
@@ -65,7 +68,7 @@ def quickstart_table(root):
 
 
 def test_values_by_hand(small):
-    rows = quickstart_table(small).rows.set_index("method")
+    rows = quickstart_table(small).rows.set_index("configuration")
     assert rows.index.tolist() == ["D-PSGD", "AL-DSGD on D-PSGD", "all-reduce"]
     reference, ours, exact = (rows.loc[label].tolist() for label in rows.index)
     # 50 .. 54: mean 52, standard deviation sqrt(2.5), over sqrt(5)
@@ -91,18 +94,18 @@ def test_values_by_hand(small):
 
 def test_caption_says_what_was_run(small):
     caption = quickstart_table(small).caption
-    assert "preset cpu, digits, MLP, 8 workers, the paper's 53.8 % graph, 30 epochs, 5 seeds (0, 1, 2, 3, 4)" in caption
-    assert "scaled down" in caption and "\n" not in caption
+    assert "digits, MLP, 8 workers on the 53.8 % graphs, 30 epochs" in caption
+    assert "need not hold on CIFAR" in caption and "\n" not in caption
 
 
-@pytest.mark.parametrize(("preset", "words"), [("smoke", "no conclusion"), ("paper", "a small stand-in"),
-                                               ("mine", "not the paper's setting")])  # fmt: skip
+@pytest.mark.parametrize(
+    ("preset", "words"), [("smoke", "no conclusion"), ("paper", "need not hold"), ("mine", "need not hold")]
+)
 def test_caption_of_other_presets(tmp_path, preset, words):
     entry = record(tmp_path, "D-PSGD", 3, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
     write_experiment(tmp_path, "quickstart", preset, [entry])
-    caption = quickstart_table(tmp_path).caption
-    assert f"preset {preset}," in caption and words in caption and "1 seed (3)." in caption
-    assert "scaled down" not in caption
+    table = quickstart_table(tmp_path)
+    assert f"preset {preset}" in table.title and words in table.caption and "authors' code" not in table.caption
 
 
 def test_only_the_paper_preset_on_its_data_is_called_the_papers(tmp_path, monkeypatch):
@@ -110,7 +113,7 @@ def test_only_the_paper_preset_on_its_data_is_called_the_papers(tmp_path, monkey
     entry = record(tmp_path, "D-PSGD", 3, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
     write_experiment(tmp_path, "quickstart", "paper", [entry])
     assert "CIFAR-10, " in (caption := quickstart_table(tmp_path).caption)
-    assert "uses the paper's setting." in caption and "stand-in" not in caption
+    assert "those of the authors' code" in caption and "need not hold" not in caption
 
 
 def test_few_seeds_and_missing_pairs(tmp_path):
@@ -119,32 +122,30 @@ def test_few_seeds_and_missing_pairs(tmp_path):
     entries += [record(tmp_path, "all-reduce", 0, [network_row(0.6, 0.6, 0.8, math.nan, 1)])]
     entries += [record(tmp_path, "no exchange", 9, [network_row(0.6, 0.6, 0.8, 1.0, 1)])]
     write_experiment(tmp_path, "quickstart", "cpu", entries)
-    rows = quickstart_table(tmp_path).rows.set_index("method")
-    worst = "worst, less D-PSGD's"
+    rows = quickstart_table(tmp_path).rows.set_index("configuration")
+    worst = "worst worker, minus D-PSGD"
     assert rows.loc["MATCHA", worst] == "+10.00 ± 0.00"  # four seeds: never a verdict
-    # A difference over fewer seeds than the table has elsewhere says so.
-    assert rows.loc["all-reduce", worst] == "+10.00 (n = 1)" and rows.loc["all-reduce", "worst worker (%)"] == "60.00"
+    assert rows.loc["all-reduce", ["seeds", "worst worker", worst]].tolist() == ["1", "60.00", "+10.00"]
     assert rows.loc["no exchange", worst] == ""  # shares no seed with the reference
-    assert rows.loc["all-reduce", "consensus distance"] == "nan"
 
 
 def test_a_diverged_run_is_not_left_out(tmp_path):
     entries = [record(tmp_path, "D-PSGD", seed, [network_row(0.5, 0.6, 0.7, 1.0, 1)]) for seed in range(4)]
-    entries += [record(tmp_path, "D-PSGD", 4, [network_row(0.1, 0.1, 0.1, math.nan, 1)])]
+    entries += [record(tmp_path, "D-PSGD", 4, [network_row(0.1, 0.1, 0.1, math.nan, 1) | {"train_loss": math.nan}])]
     write_experiment(tmp_path, "quickstart", "cpu", entries)
     rows = quickstart_table(tmp_path).rows
-    assert rows["consensus distance"].item() == "nan" and rows["worst worker (%)"].item().startswith("42.00 ")
+    assert rows["consensus distance"].item() == rows["worst worker"].item() == "1 of 5 diverged"
 
 
 def test_without_the_reference_there_is_no_difference(tmp_path):
     entries = [record(tmp_path, "MATCHA", seed, [network_row(0.5, 0.6, 0.7, 1.0, 1)]) for seed in range(2)]
     write_experiment(tmp_path, "quickstart", "cpu", entries)
-    assert quickstart_table(tmp_path).rows["worst, less D-PSGD's"].item() == ""
+    assert "worst worker, minus D-PSGD" not in quickstart_table(tmp_path).rows
 
 
 def test_a_verdict_needs_the_statistics(store):
     table = quickstart_table(store).rows
-    for label, cell in table.set_index("method")["worst, less D-PSGD's"].items():
+    for label, cell in table.set_index("configuration")["worst worker, minus D-PSGD"].items():
         if label == "D-PSGD":
             continue
         mean, half = (float(part) for part in cell.split(" ")[0:3:2])
@@ -154,8 +155,8 @@ def test_a_verdict_needs_the_statistics(store):
 
 def test_markdown(small):
     text = paper_tables.render("quickstart", small, "markdown")
-    caption, blank, head, rule, *body = text.split("\n")
-    assert blank == "" and caption.startswith("quickstart: preset cpu")
+    title, _, caption, blank, head, rule, *body = text.split("\n")
+    assert blank == "" and title == "**quickstart, preset cpu**" and caption.startswith("Setting: digits")
     assert len({len(line) for line in (head, rule, *body)}) == 1 and len(body) == 3
     assert re.fullmatch(r"\| -+ \|( -+: \|){9}", rule)
     assert [cell.strip() for cell in body[0].split("|")[1:-1]] == quickstart_table(small).rows.iloc[0].tolist()
@@ -170,25 +171,27 @@ def test_a_bar_in_a_cell_ends_none():
 
 def test_csv_holds_numbers(small):
     text = paper_tables.render("quickstart", small, "csv")
-    assert text.startswith("# quickstart")
-    read = pd.read_csv(io.StringIO(text), comment="#").set_index("method")
+    assert text.startswith("# Setting")
+    read = pd.read_csv(io.StringIO(text), comment="#").set_index("configuration")
     assert [name for name in read if read[name].dtype == object] == []
     ours = read.loc["AL-DSGD on D-PSGD"]
     half = T4 * math.sqrt(0.003 / 5)
-    parts = [ours[f"worst, less D-PSGD's, {part}"] for part in ("mean", "low", "high", "n")]
+    parts = [ours[f"worst worker, minus D-PSGD, {part}"] for part in ("mean", "low", "high", "n")]
     assert parts == pytest.approx([5.04, 5.04 - half, 5.04 + half, 5], rel=1e-9)
-    assert read.loc["D-PSGD", "worst worker (%), mean"] == pytest.approx(52)
+    assert read.loc["D-PSGD", "worst worker, mean"] == pytest.approx(52)
     assert ours["seeds"] == 5 and ours["consensus distance, mean"] == 2e-5
-    assert math.isnan(read.loc["D-PSGD", "worst, less D-PSGD's, n"])  # not compared with itself
+    assert math.isnan(read.loc["D-PSGD", "worst worker, minus D-PSGD, n"])  # not compared with itself
     assert ",,,," in text.splitlines()[2]
 
 
 def test_csv_tells_blank_from_diverged(tmp_path):
-    entries = [record(tmp_path, "MATCHA", 0, [network_row(math.nan, 0.6, 0.7, 1.0, 1)])]
+    entries = [record(tmp_path, "MATCHA", 0, [network_row(math.nan, math.nan, 0.7, 1.0, 1)])]
+    entries += [record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)])]
     write_experiment(tmp_path, "quickstart", "cpu", entries)
-    row = paper_tables.render("quickstart", tmp_path, "csv").splitlines()[2].split(",")
-    assert row[:10] == ["MATCHA", "1", "nan", "nan", "nan", "1", "60.0", "nan", "nan", "1"]
-    assert row[14:22] == [""] * 8  # no reference to compare with
+    text = io.StringIO(paper_tables.render("quickstart", tmp_path, "csv"))
+    rows = pd.read_csv(text, comment="#", dtype=str, keep_default_na=False)
+    assert rows["worst worker, mean"].tolist() == ["nan", "50.0"]
+    assert rows["worst worker, minus D-PSGD, mean"].tolist() == ["nan", ""]
 
 
 def test_a_label_with_the_mark_of_a_comment_keeps_its_numbers():
@@ -202,18 +205,18 @@ def test_a_label_with_the_mark_of_a_comment_keeps_its_numbers():
 
 @pytest.mark.parametrize(("mean", "half", "text"), [
     (52379.4, 33.4, "52379 ± 33.4"), (0.91254, 0.000196, "0.9125 ± 0.000196"), (4.5612, 0.5, "4.56 ± 0.5"),
-    (1.5, 0, "1.5 ± 0"), (52379.4, math.nan, "52379"), (math.nan, math.nan, "nan"), (2.5e7, 1.0, "2.5e+07 ± 1"),
+    (1.5, 0, "1.5 ± 0"), (52379.4, math.nan, "52379"), (2.5e7, 1.0, "2.5e+07 ± 1"),
 ])  # fmt: skip
 def test_a_mean_is_not_rounded_more_than_its_interval_tells(mean, half, text):
-    assert str(Unit("rmse", False).show(Interval(mean, half, 5))) == text
+    assert Column(digits=None, interval=True).write(Interval(mean, half, 1 if math.isnan(half) else 5)) == text
 
 
 def test_a_label_without_a_named_condition_has_that_of_its_configuration(tmp_path):
     row = network_row(0.5, 0.6, 0.7, 1.0, 1)
     entries = [record(tmp_path, label, 0, [row]) for label in ("D-PSGD", "all-reduce", "MATCHA")]
     write_experiment(tmp_path, "mine", "cpu", entries, {"MATCHA": "apart"})
-    runs = Experiment(tmp_path, "mine")
-    assert [part.labels for part in runs.conditions] == [["D-PSGD", "all-reduce"], ["MATCHA"]]
+    runs = study_runs(listed_log(tmp_path, "mine"))
+    assert runs.groupby("condition")["label"].agg(list).tolist() == [["D-PSGD", "all-reduce"], ["MATCHA"]]
 
 
 def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path):
@@ -223,15 +226,15 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
         for label in ("D-PSGD", "MATCHA") for lr in (0.1, 0.2)
     ]  # fmt: skip
     write_experiment(tmp_path, "larger", "cpu", entries)
-    with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1'"):
-        by_label([Column.less("", lambda line: line.results.select(lr=0.1), "mean")])(Experiment(tmp_path, "larger"))
-    own = by_label([Column.less("x", lambda line: line.results.select(variant=line.row.variant, lr=0.1), "mean")])
-    table = own(Experiment(tmp_path, "larger"))
+    with pytest.raises(ConfigError, match="no field 'rate'"):
+        by_label([Measure("x", "mean", versus(rate=0.1))])(listed_log(tmp_path, "larger"))
+    own = by_label([Measure("x", "mean", lambda runs: runs["variant"] + ", lr 0.1")])
+    table = own(listed_log(tmp_path, "larger"))
     assert list(table.rows["x"].map(str)) == ["", "+0.00"] * 2
     assert "Validation accuracy at the last epoch" in table.caption
     fitted = record(tmp_path, "D-PSGD", 0, [{f"{which}_r2": 0.9 for which in ("worst", "mean", "best")}], ("r2",), lr=9)
     write_experiment(tmp_path, "mixed", "cpu", [entries[0], fitted])
-    with pytest.raises(ConfigError, match="runs of accuracy and of r2 cannot share a table"):
+    with pytest.raises(ConfigError, match="not every run has the metric 'accuracy'"):
         paper_tables.table("mixed", tmp_path)
 
 
@@ -248,11 +251,11 @@ def test_metrics_that_are_no_accuracy_are_plain_numbers(tmp_path, better):
             entries.append(record(tmp_path, label, seed, [row], ("score", "other")))
     write_experiment(tmp_path, "mine", "cpu", entries)
     table = paper_tables.table("mine", tmp_path)
-    rows = table.rows.map(str).set_index("method")
+    rows = table.rows.map(str).set_index("configuration")
     assert "Test score at the last epoch" in table.caption and "percent" not in table.caption
-    assert rows.loc["D-PSGD", "mean worker (score)"] == "1.5 ± 0"
+    assert rows.loc["D-PSGD", "mean worker"] == "1.5 ± 0"
     word = "better" if better == "higher" else "worse"
-    assert rows.loc["MATCHA", "worst, less D-PSGD's"] == f"+1 ± 0 {word}"
+    assert rows.loc["MATCHA", "worst worker, minus D-PSGD"] == f"+1 ± 0 {word}"
     assert {path.name for path in all_figures.draw(tmp_path, tmp_path / "out")} == {"mine.pdf", "mine.png"}
 
 
@@ -270,15 +273,12 @@ def test_the_counterpart_is_found_by_fields(tmp_path):
     row = network_row(0.5, 0.6, 0.7, 1.0, 1)
     entries = [(name, *record(tmp_path, label, 0, [row], **changes)[1:]) for (name, label), changes in cells.items()]
     write_experiment(tmp_path, "mine", "cpu", entries)
-    runs = Experiment(tmp_path, "mine")
-    lines = {row.label: Line(runs, row, Unit()) for row in runs.rows}
-    found = {label: versus(family="D-PSGD")(line).labels for label, line in lines.items()}
-    assert found == {"a": ["b"], "b": ["b"], "c": ["c"], "d": ["d"], "e": ["d"], "f": ["c"], "g": []}
-    assert versus(family="D-PSGD", graphs=1)(lines["e"]).labels == ["c"]
-    assert base_algorithm(lines["e"]).labels == ["d"] and not base_algorithm(lines["d"])
-    assert runs.select(graph="star", graphs=2).labels == ["d", "e"]
-    frame = runs.frame.set_index("label")
-    assert frame.loc["e", ["graphs", "c1", "worst", "family"]].tolist() == [2, 0.5, 0.5, "AL-DSGD on D-PSGD"]
+    runs = study_runs(listed_log(tmp_path, "mine")).set_index("label")
+    found = versus(family="D-PSGD")(runs).to_dict()
+    assert found == {"a": "b", "b": "b", "c": "c", "d": "d", "e": "d", "f": "c", "g": ""}
+    assert versus(family="D-PSGD", graphs=1)(runs)["e"] == "c"
+    assert base_algorithm(runs)[["e", "d"]].tolist() == ["d", ""]
+    assert runs.loc["e", ["graphs", "c1", "worst", "family"]].tolist() == [2, 0.5, 0.5, "AL-DSGD on D-PSGD"]
 
 
 def test_latex(small):
@@ -312,9 +312,9 @@ def test_all_prints_every_experiment_that_was_run(small):
     entries = [record(small, "D-PSGD", 7, [network_row(0.5, 0.6, 0.7, 1.0, 1)])]
     write_experiment(small, "cifar10_short", "smoke", entries)
     both = [paper_tables.render(name, small) for name in ("cifar10_short", "quickstart")]
-    expected = "**Table 1. cifar10_short**", both[0], "**Table 2. quickstart**", both[1]
+    expected = [text.replace("**", f"**Table {number}. ", 1) for number, text in enumerate(both, start=1)]
     assert paper_tables.render("all", small) == "\n\n".join(expected)
-    assert both[0].startswith("cifar10_short: preset smoke")
+    assert both[0].startswith("**cifar10_short, preset smoke**")
 
 
 def test_out_is_what_is_printed(small, tmp_path, capsys):
@@ -349,8 +349,8 @@ def test_errors_take_one_line(small, tmp_path, capsys):
         printed = capsys.readouterr()
         assert printed.out == "" and printed.err.count("\n") == 1 and words in printed.err
     next((small / "runs").glob("*allreduce*.csv")).unlink()
-    assert paper_tables.main(["--results", str(small)]) == 2
-    assert "1 of 15 runs of quickstart are missing" in capsys.readouterr().err
+    assert paper_tables.main(["--results", str(small)]) == 0
+    assert "1 of 15 planned runs is missing" in capsys.readouterr().out
 
 
 def test_a_text_keeps_its_line_ends_its_permissions_and_its_link(small, tmp_path):
@@ -364,7 +364,7 @@ def test_a_text_keeps_its_line_ends_its_permissions_and_its_link(small, tmp_path
 
 
 def test_no_text_of_ones_own_is_lost_between_marks(small):
-    cell = "quickstart | D-PSGD | worst worker (%)"
+    cell = "quickstart | D-PSGD | worst worker"
     whole = f"<!-- table: quickstart -->\nold\n<!-- end -->\n<!-- = {cell} -->?<!-- / -->"
     for begun in (
         "<!-- table: quickstart -->\nmy chapter\n",
@@ -429,8 +429,9 @@ def test_a_full_standard_output(small):
 def test_a_difference_with_a_word_is_never_printed_as_zero():
     """Bytes of the same epochs differ by the loss in each message alone, by the same in every seed."""
     cases = ((1.17e-3, 0.0, "+0.001 ± 0"), (-4e-3, 1e-3, "-0.004 ± 0.001"), (4e-3, 5e-3, "+0.00 ± 0.01"))
+    write = replace(GAIN, better="higher").write
     for mean, half, said in cases:
-        shown = plus_minus(Interval(mean, half, 5), "+")
+        shown = write(Interval(mean, half, 5)).rstrip("abcdefghijklmnopqrstuvwxyz ")
         assert shown == said
         assert (float(shown.split()[0]) != 0) == bool(verdict(Interval(mean, half, 5)))
-    assert plus_minus(Interval(0.0, 0.0, 5), "+") == "+0.00 ± 0.00"
+    assert write(Interval(0.0, 0.0, 5)) == "+0.00 ± 0.00"

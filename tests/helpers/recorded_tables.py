@@ -36,8 +36,12 @@ def record(root, label, seed, epochs, metrics=("accuracy",), **changes):
     with RunStore(root).writer(config, {}, metrics) as writer:
         for place, row in enumerate(epochs, 1):
             epoch = row.get("epoch", place)
-            workers = [{"epoch": epoch, "step": 9 * epoch, "worker": i, "test_loss": 0.5} for i in range(2)]
-            writer.append([*workers, {"epoch": epoch, "step": 9 * epoch, **row}])
+            workers = [
+                {"epoch": epoch, "step": 9 * epoch, "worker": i, "test_loss": 0.5}
+                | {f"test_{metric}": row.get(f"{which}_{metric}") for metric in metrics}
+                for i, which in enumerate(("worst", "best"))
+            ]
+            writer.append([*workers, {"epoch": epoch, "step": 9 * epoch, "train_loss": 0.5, **row}])
         writer.finish()
     return label, seed, config
 
