@@ -42,6 +42,8 @@ _MEASURED = r"(mean_)?train_loss$|(own_|fresh_)?(test_(?!images)|worst_|mean_|be
 def read_log(path: str | Path) -> pd.DataFrame:
     """Read a log. Raises ConfigError, which names the cause, if it has lost a column, some rows or its numbers."""
     try:
+        if len(pd.read_csv(path, nrows=0, encoding="utf-8-sig").columns) == 1:
+            raise ValueError("its first line is not separated by commas, as when a spreadsheet uses semicolons or tabs")
         cells = pd.read_csv(path, dtype=str, keep_default_na=False, encoding="utf-8-sig")
         return _complete_runs(_parse(cells), path)
     except OSError as error:
@@ -54,9 +56,7 @@ def read_log(path: str | Path) -> pd.DataFrame:
 
 def _parse(cells: pd.DataFrame) -> pd.DataFrame:
     if missing := [name for name in COLUMNS if name not in cells]:
-        is_unsplit = len(missing) == len(COLUMNS)
-        names = ", ".join(missing[:4]) + " and others" * (len(missing) > 4)
-        raise ValueError("its first line is not the columns, with commas" if is_unsplit else f"it lacks {names}")
+        raise ValueError(f"its first line lacks {', '.join(missing[:4])}" + " and other columns" * (len(missing) > 4))
     log = cells.loc[cells[[*RUN, "epoch"]].ne("").any(axis=1), list(COLUMNS)]
     for name, kind in COLUMNS.items():
         codes, texts = pd.factorize(log[name])
@@ -91,7 +91,7 @@ def _complete_runs(log: pd.DataFrame, path: str | Path) -> pd.DataFrame:
     counts = log.groupby(RUN, sort=False).epoch.transform("size")
     lacks_values = log[["test_accuracy", "mean_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
     for row in log[(counts != log.evaluations * log.workers) | lacks_values].head(1).itertuples():
-        raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted")
+        raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted or changed")
     means = log.groupby([*RUN, "epoch"], sort=False).test_accuracy.transform("mean")
     if ((means - log.mean_accuracy).abs().gt(1e-6) & ~log.diverged).any():
         raise ValueError("its accuracies were rounded or edited, so that they no longer have their recorded means")

@@ -35,7 +35,7 @@ from experiments.running.download_hint import print_download_hint
 from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
-from experiments.shared.scales import PAPER_CIFAR10, PAPER_CIFAR100
+from experiments.settings import CIFAR100, PAPER
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
 from experiments.study.lookup import as_stored, load_rows, loading_once
@@ -46,7 +46,7 @@ MIN_PAIRS = 3
 
 def make_parser() -> Parser:
     arguments = parser(__doc__, None, preset="paper", jobs=True, presets=PRESETS)
-    datasets = PAPER_CIFAR10.dataset, PAPER_CIFAR100.dataset
+    datasets = PAPER.dataset, CIFAR100["paper"].dataset
     arguments.add_argument("--dataset", nargs="+", choices=datasets, help="only runs on these datasets")
     arguments.add_argument(
         "--stages", type=int, nargs="+", choices=[*map(int, Stage)], metavar="STAGE", help="only these; see --list"

@@ -12,7 +12,6 @@ their confidence intervals overlap. The script ends with the recorded result of 
 """
 
 import sys
-from importlib.util import find_spec
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
@@ -21,13 +20,14 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.support.commands import call
 from experiments.cli.request import Action
 from experiments.cli.study_command import run_study
-from experiments.report.columns import methods
 from experiments.report.paper.summary import main_headline_table
+from experiments.report.study_table import methods
 from experiments.report.terminal import to_terminal
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
-from experiments.shared.scales import GRAPH, PLAIN, SEEDS, Entry, method
-from experiments.study.catalogue import BUNDLED, from_configurations, load_study
+from experiments.settings import GRAPH, SEEDS
+from experiments.shared.scales import PLAIN, Entry, method
+from experiments.study.catalogue import BUNDLED, from_configurations, study_named
 
 #: Not one of ``experiments.all``.
 APART = True
@@ -49,7 +49,7 @@ STUDY = from_configurations(
     name="quickstart",
     seeds=SEEDS | {"smoke": SEEDS["cpu"]},
     table=methods,
-    figures=["figures.quickstart"],
+    figures=["figures.compare"],
     in_all=not APART,
 )
 
@@ -63,8 +63,7 @@ def run_quickstart(session: Session) -> None:
 
 def print_headline() -> None:
     """Print the recorded main result and the command that shows all of it."""
-    results = load_study("main_result").load(BUNDLED, "paper")
-    if results.has_runs and find_spec("pandas"):
+    if study_named("main_result").coverage(BUNDLED, "paper"):
         print("\nThe paper's main result, from our recorded runs (not trained by this command):")
         print(f"\n{to_terminal(main_headline_table(Path(BUNDLED)))}\n")
         print(f"Next: {call('main_result', '--preset', 'paper', '--show')}")

@@ -249,7 +249,7 @@ def write_list(root: Path, name: str, preset: str, runs: Sequence[Mapping]) -> P
 def _list_files(root: Path | str, name: str) -> list[Path]:
     """Return an experiment's lists. Of those with one preset, the last one counts."""
     folder = user_path(root) / "experiments"
-    paths = (unchanged(_lists_in, folder) or {}).get(_FORMER_NAMES.get(name, name), [])
+    paths = (unchanged(_lists_in, folder) or {}).get(name, [])
     for path in paths:
         if not permitted(path, os.R_OK):
             raise Forbidden(path)

@@ -36,10 +36,6 @@ class Script:
     readme_presets: Sequence[str] = ()
 
     @property
-    def listed_as(self) -> str:
-        return self.name + EXTENDED * bool(self.extended)
-
-    @property
     def lists(self) -> list[str]:
         """The names under which it stores lists of runs: that of its table, and that of its extended study."""
         return [self.tables[0], self.name + EXTENDED] if self.extended else [self.name]

@@ -22,7 +22,7 @@ from experiments.report.selections import Query, Selection, baseline_first, dist
 from experiments.report.worker_logs import WorkerLog, final_table, log_of_runs, read_csv_log, unfinished_logs
 from experiments.running.options import OWN
 from experiments.shared.trials import AUTHORS
-from experiments.study.catalogue import BUNDLED, default_folder, load_log, load_study
+from experiments.study.catalogue import BUNDLED, default_folder, load_log, study_named
 from figures import compare
 from figures.worker_curves import draw_logs, draw_overlay
 
@@ -58,7 +58,7 @@ def find_sources(texts: Sequence[str], results: Path | None = None, metric: str 
 
 def _main_result() -> list[Selection]:
     """Return the full-size runs of the main result, as the authors compare them."""
-    folder = default_folder([load_study("main_result")], "paper")
+    folder = default_folder([study_named("main_result")], "paper")
     runs = one_row_per_run(pooled(load_log("main_result", folder, "paper", full=True)))
     rows = runs[runs["comparison"] == AUTHORS].groupby("method", sort=False)
     return [Selection(str(name), dict(zip(own["seed"], own["run"], strict=True))) for name, own in rows]

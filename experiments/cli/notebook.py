@@ -62,7 +62,7 @@ def _show_output(process: "subprocess.Popen[str]") -> None:
 
 def results_of_seed(study: Study, preset: str, seed: int, folder: Path) -> pd.DataFrame:
     """Return the log of one seed's finished runs, without training the others."""
-    return study.load_new(folder, preset, seeds=[seed])
+    return study.load(folder, preset, seeds=[seed])
 
 
 def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | None:

@@ -47,8 +47,6 @@ class Destination:
 
 def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = ()) -> str:
     """Return NAME.PRESET, followed by the changed settings and chosen seeds, so that no output replaces another."""
-    if not isinstance(preset, str):  # temporary
-        preset, changes, seeds = preset.preset, preset.changes, preset.chosen_seeds
     arguments = " ".join([changes, *(["--seeds", *map(str, seeds)] if seeds else [])]).strip()
     suffix = re.sub(r"[^A-Za-z0-9.-]+", "_", arguments.replace("--", "")).strip("_")
     if len(suffix) > MAX_SUFFIX or ":" in arguments:
@@ -59,9 +57,6 @@ def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = 
 @reporting()
 def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Sequence[int] = ()) -> None:
     """Print the table of a log that has runs, and leave its files to ``write_pending``. ``seeds`` are chosen ones."""
-    if not isinstance(log, pd.DataFrame):  # temporary
-        print_table(study.make_table(log), destination.wide)
-        return
     table = study.table(log)
     subject, setting, notes = table.caption.partition(describe_setting(log))
     print_table(table._replace(caption=subject + setting), destination.wide)

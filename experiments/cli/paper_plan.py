@@ -7,7 +7,7 @@ from experiments.report.paper.full_size import AL_DSGD, BASELINE, CONTROL
 from experiments.report.paper.wording import level_of
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import Trial
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import study_named
 
 PRESETS = ("smoke", "mid", "paper")
 MAIN_SCRIPTS = ("main_result", "final_accuracy", "convergence", "communication")
@@ -53,7 +53,7 @@ def grid(
     """Return the runs that the six scripts train with these options, by stage and seed. A shared run appears once."""
     lines: dict[str, Line] = {}
     for script in SCRIPTS:
-        for trial, own_seeds in load_study(script).plan(preset, seeds=seeds, link=link):
+        for trial, own_seeds in study_named(script).plan(preset, seeds=seeds, link=link):
             label = f"{script}: {trial.label}, {trial.config.dataset}, {level_of(trial.config)}, {trial.comparison}"
             for seed in own_seeds:
                 config = trial.config.but(seed=seed, precision=precision or trial.config.precision)

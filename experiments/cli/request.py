@@ -35,7 +35,6 @@ from experiments.shared.trials import Plan, Trial
 from experiments.study.catalogue import default_folder, has_extended, is_extended, with_extended
 from experiments.study.definition import Study
 from experiments.study.overrides import Overrides, as_flags
-from experiments.study.results import Results
 
 #: How many of the preset's seeds are trained on the digits. With fewer, the intervals are too wide to be of use.
 DIGITS_SEEDS = 3
@@ -168,18 +167,6 @@ class Request:
         """Return the log of the first study."""
         folders = self.folders[self.study.output]
         return self.study.load_log(folders, self.preset, further_seeds, full=full, **self.selection(overrides))
-
-    def load(self, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
-        """Return the planned rows of the first study."""
-        folders, selection = self.folders[self.study.output], self.selection(overrides)
-        results = self.study.load_planned(folders, self.preset, further_seeds, **selection)
-        return replace(results, chosen_seeds=self.seeds or ())
-
-    def results_of(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
-        """Return what the table of a study shows."""
-        if study.is_listed:
-            return study.load_stored_as(self.run_list_of(study).stored_name, self.folders[study.output][0], self.preset)
-        return self.load(overrides, further_seeds)
 
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""

@@ -18,7 +18,7 @@ from experiments.running.configuration import Planned
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder, refresh_logs, write_log
-from experiments.study.definition import Study, takes_log
+from experiments.study.definition import Study
 from experiments.study.overrides import flag_of
 
 
@@ -109,8 +109,6 @@ def _show_study(request: Request, study: Study, destination: output.Destination)
         from experiments.cli.effects import show_changes
 
         show_changes(request, destination)
-    elif not takes_log(study.table):  # temporary
-        output.show(study, request.results_of(study, request.changes.typed), destination)
     elif study.is_listed:
         stored = replace(study, output=request.run_list_of(study).stored_name)
         if not (log := stored.load_log(request.folders[study.output], request.preset)).empty:
@@ -132,10 +130,6 @@ def _print_missing_runs(request: Request, study: Study) -> None:
         print("", training_hint(configs, request.preset, command, request.execution), sep="\n")
 
 
-def _apply(verdicts, results) -> list[str]:
-    return verdicts(results.log if takes_log(verdicts) else results)
-
-
 def _print_answers(request: Request) -> None:
     """Print the answers below the table of a request, from all recorded seeds of the preset that they are made for."""
     study, preset = request.study, request.study.verdict_preset
@@ -146,7 +140,7 @@ def _print_answers(request: Request) -> None:
     else:
         folders = [request.options.results or default_folder([study], preset)]
         notice = [f"The answers below use only preset {preset}, and not preset {request.preset}."]
-    judged = study.load_planned(folders, preset)
-    if judged.has_runs and (answers := _apply(study.verdicts, judged)):
-        by_seed = _apply(study.verdicts_by_seed, judged) if request.options.details and study.verdicts_by_seed else []
+    judged = study.load_log(folders, preset)
+    if not judged.empty and (answers := study.verdicts(judged)):
+        by_seed = study.verdicts_by_seed(judged) if request.options.details and study.verdicts_by_seed else []
         print(*(f"\n{wrapped(paragraph)}" for paragraph in (*notice, *answers, *by_seed)), sep="\n")

@@ -87,4 +87,8 @@ def _train(session: Session, request: Request) -> None:
         count = amount(len(runs) - len(extended), "run")
         print(f"The table's {count} come first. The extended study (--details) adds {len(extended)}.")
     lists, logs = _lists_to_store(request), [] if request.is_changed else [(study, request.preset)]
+    if request.is_changed:
+        from experiments.cli.effects import remember_changes
+
+        remember_changes(request)  # now, so that the folder's page also shows an interrupted command
     train(session, study.name, runs, request.execution, lists=lists, logs=logs, skip_absent_data=True)

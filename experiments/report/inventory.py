@@ -101,7 +101,7 @@ def commands(root: Path) -> Table:
             command = f"`{call(name)}{WORDS.get(name, '')}`"
             entry = registry()[name]
             # The lists under these names hold only the extended studies.
-            time = "" if entry.extended or name == "paper_grid" else taken(root, entry.listed_as)
+            time = "" if entry.extended or name == "paper_grid" else taken(root, name)
             rows.append({"question": about, "command": command, "time": time})
     caption = (
         "The time is that of the recorded runs on one core, mostly with plain PyTorch, at preset cpu unless it says "

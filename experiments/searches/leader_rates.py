@@ -16,8 +16,9 @@ Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
+from experiments.settings import CPU, SMOKE
 from experiments.shared.rates import held_out
-from experiments.shared.scales import CPU_CIFAR10, LEADING, SMOKE, TUNING_SEED, TWICE, Entry, method, twice
+from experiments.shared.scales import LEADING, TUNING_SEED, TWICE, Entry, method, twice
 from experiments.studies.common import leader_studies
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
@@ -55,7 +56,7 @@ def grid(condition: str, label: str) -> tuple[float, ...]:
 def at(condition: str, lr: float) -> RunConfig:
     """The setting of a condition at a rate."""
     if condition == leader_studies.CIFAR10_SEARCH:
-        return CPU_CIFAR10.but(lr=lr)
+        return CPU.but(lr=lr)
     name, _, longer = condition.partition(", ")
     config = leader_studies.family_conditions(LEADING.but(lr=lr))[name]
     return twice(config) if longer else config

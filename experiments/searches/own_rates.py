@@ -30,16 +30,15 @@ from typing import NamedTuple
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script  # fmt: skip
+from experiments.settings import MID, SMOKE
 from experiments.shared.rates import LONGER, held_out
 from experiments.shared.scales import (
     ALONE,
     GROUPS,
-    MID,
     MID_CNN,
     MID_FASHION,
     MOMENTUM,
     OTHERWISE,
-    SMOKE,
     TUNING_SEED,
     Entry,
     method,

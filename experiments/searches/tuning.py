@@ -12,7 +12,8 @@ Cost: one CPU core; 18 runs of about 12 s.
 
 from experiments.report.tables.searches import table
 from experiments.running.script import script
-from experiments.shared.scales import CIFAR10, CIFAR100, SMALL, TUNING_SEED, Entry, method
+from experiments.settings import CIFAR10, CIFAR100
+from experiments.shared.scales import SMALL, TUNING_SEED, Entry, method
 
 RATES = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6)
 SEEDS = dict.fromkeys(("smoke", "cpu", "paper"), (TUNING_SEED,))

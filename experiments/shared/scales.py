@@ -4,7 +4,7 @@ from typing import Any
 
 from baselines.discovery import VARIANTS
 from experiments.running.configuration import RunConfig
-from experiments.settings import CIFAR10, CIFAR100, CPU, GRAPH, LEVELS, LONG, MID, MID_SEEDS, PAPER, SEEDS, SMOKE  # noqa: F401
+from experiments.settings import CIFAR10, GRAPH, MID, MID_SEEDS, PAPER, SMOKE  # noqa: F401 - users' studies import the presets here
 
 #: One run of an experiment: the label of its curve or table row, and its configuration; third, the name of the
 #: condition under which methods are compared, where that does not follow from the configurations.
@@ -14,7 +14,6 @@ TUNING_SEED = 100
 #: Runs recorded before statistics were re-estimated from images augmented as in training.
 PLAIN: dict[str, Any] = {"batchnorm": "reestimated"}
 
-CPU_CIFAR10, PAPER_CIFAR10, PAPER_CIFAR100 = CPU, PAPER, CIFAR100["paper"]
 # Only tested at the end: its experiments ask where methods end, and there are many.
 CPU_FASHION = RunConfig(
     dataset="fashionmnist", model="mlp", train_images=10000, test_images=2000, **PLAIN,
@@ -45,7 +44,7 @@ ALONE = {
     for base in (MID, MID_CNN)
 }
 #: Experiments that need many runs: small images and an MLP at cpu scale, the paper's setting otherwise.
-SMALL = {"smoke": SMOKE, "cpu": CPU_FASHION, "mid": MID_FASHION, "paper": PAPER_CIFAR10}
+SMALL = {"smoke": SMOKE, "cpu": CPU_FASHION, "mid": MID_FASHION, "paper": PAPER}
 
 
 def method(base: RunConfig, label: str) -> RunConfig:

@@ -31,7 +31,7 @@ if TYPE_CHECKING:  # ``experiments.run`` trains without pandas
 #: Commands that work on the studies, and so are none themselves.
 ENTRY_POINTS = ("experiments.all", "experiments.download", "experiments.run", "figures.all", "paper_tables")
 #: The table of a script that defines none.
-DEFAULT_TABLE = "experiments.report.columns:methods"
+DEFAULT_TABLE = "experiments.report.study_table:methods"
 #: The default results folder, in the working directory.
 RESULTS = "results"
 #: Returns the labelled runs for a preset and a seed.
@@ -101,20 +101,12 @@ def paper_studies() -> list[Study]:
     return [study_named(name) for name, script in registry().items() if script.readme_presets]
 
 
-def load_study(name: str) -> Study:
-    return study_named(name)
-
-
-def studies_of(name: str) -> list[Study]:
-    return [study for study in [study_named(name)] if find(name) or study.seeds]
-
-
 def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: bool = False) -> "pd.DataFrame":
     """Return the log of a study by its name, as ``Study.load`` does. With ``full``, it has all fields and metrics."""
     study = study_named(name)
     if full and not study.is_listed:
         return study.load_log([folder], preset or study.default_preset(folder), full=True)
-    return study.load_new(folder, preset)
+    return study.load(folder, preset)
 
 
 def _lists_of(study: Study) -> list[str]:
@@ -138,7 +130,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     logs = {}
     for study in paper_studies() if paper_only else map(study_named, scripts):
         try:
-            if not study.is_listed and not (log := study.load_new(folder)).empty:
+            if not study.is_listed and not (log := study.load(folder)).empty:
                 logs[study.name] = study, log
         except ConfigError as error:
             if registry()[study.name].registered:
@@ -163,7 +155,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
 def folder_logs(folder: Path | str, *, paper_only: bool = False) -> list[tuple[Study, "pd.DataFrame"]]:
     """Return each of ``recorded_studies`` with each log that is shown of it."""
     studies = recorded_studies(folder, paper_only=paper_only)
-    logs = [(study, study.load_new(folder, preset)) for study in studies for preset in study.shown_presets(folder)]
+    logs = [(study, study.load(folder, preset)) for study in studies for preset in study.shown_presets(folder)]
     return [(study, log) for study, log in logs if not log.empty]
 
 

@@ -14,7 +14,6 @@ from aldsgd.support.errors import ConfigError
 from experiments.running.configuration import RunConfig, linked
 from experiments.shared.trials import Plan, Trial
 from experiments.study.lookup import find_runs, list_entries, remembered
-from experiments.study.old import OldLoading, takes_log  # noqa: F401
 from experiments.study.overrides import Overrides
 
 if TYPE_CHECKING:  # ``experiments.run`` trains without pandas
@@ -35,7 +34,7 @@ class PlannedRun(NamedTuple):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Study(OldLoading):
+class Study:
     """An experiment. Its table, its figure and its verdicts are functions of its log (``aldsgd/logs.py``).
 
     Attributes:
@@ -178,7 +177,7 @@ class Study(OldLoading):
             )
         return log
 
-    def load_new(self, folder: Path | str, preset: str | None = None, **selection: Any) -> "pd.DataFrame":
+    def load(self, folder: Path | str, preset: str | None = None, **selection: Any) -> "pd.DataFrame":
         """Return the log that a results folder has of a preset, by default of the largest one with enough runs.
 
         It is made from the stored runs, or read from its file if the folder has only that.
@@ -231,10 +230,8 @@ class Study(OldLoading):
 
     def recorded_table(self, folder: Path | str, preset: str | None = None) -> "Table":
         """Return the table of a results folder. Raises MissingRuns, with the command that trains it, without a run."""
-        if not takes_log(self.table):
-            return self.make_table(self.load(folder, preset))
         preset = preset or self.default_preset(folder)
-        if (log := self.load_new(folder, preset)).empty:
+        if (log := self.load(folder, preset)).empty:
             command = call(self.name, "--preset", preset, results=folder)
             raise MissingRuns(f"no run of {self.name} is recorded in {folder}: train them with {command}")
         return self.table(log)

@@ -11,7 +11,7 @@ from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.tables.words import shareable
 from experiments.shared.trials import Trial
-from experiments.study.catalogue import default_folder, studies_of
+from experiments.study.catalogue import default_folder, study_named
 from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
@@ -68,9 +68,9 @@ def _trials(study: Study, fields: Mapping[str, Any], changes: Record, records: S
 
 def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[str, Any]:
     """Return the fields that today's version would have stored. Raises ConfigError if the script no longer exists."""
-    if not (studies := studies_of(fields["script"])):
+    if not (study := study_named(fields["script"])).seeds:
         raise ConfigError(f"there is no script {plain(fields['script'])}")
-    study, preset = studies[0], fields["preset"]
+    preset = fields["preset"]
     seeds = fields["seeds"] or study.seeds[preset]
     folders: list[Path | str] = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
     records = [run.config for run in RunStore(folder).runs()]

@@ -26,7 +26,7 @@ from experiments.running.forecast import announce
 from experiments.running.gpus import check_gpus, release_unused_gpus
 from experiments.running.options import Execution, execution, parser
 from experiments.running.placement import Job
-from experiments.shared.scales import CIFAR10, MID, SMOKE
+from experiments.settings import CIFAR10, MID, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import NAME, pretended
 
@@ -208,7 +208,7 @@ CHOOSING = """
 import sys, torch
 from aldsgd.support import visible_gpus
 from experiments.running import default_device, estimate, options, placement
-from experiments.shared.scales import MID
+from experiments.settings import MID
 from tests.helpers.pretended_gpu import pretended
 
 visible_gpus.machine_gpu_count, visible_gpus.ask_nvidia_smi = lambda: 2, lambda *_: sys.argv[1]

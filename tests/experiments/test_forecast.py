@@ -13,7 +13,7 @@ from experiments.running import forecast as forecasting
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.forecast import Forecast, Pace, Stopwatch
 from experiments.running.options import Execution
-from experiments.shared.scales import MID, PAPER_CIFAR10, SMOKE
+from experiments.settings import MID, PAPER, SMOKE
 from tests.helpers.calling import call
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -69,7 +69,7 @@ def test_a_short_job_gets_its_time_and_no_advice(tmp_path, script):
 
 @pytest.mark.parametrize(
     ("config", "engine", "step_ms"),
-    [(PAPER_CIFAR10, "loop", 1223), (PAPER_CIFAR10, "auto", 708), (MID, "loop", 83)],
+    [(PAPER, "loop", 1223), (PAPER, "auto", 708), (MID, "loop", 83)],
 )
 def test_the_first_estimate_agrees_with_the_timed_steps(config, engine, step_ms):
     config = config.but(epochs=200, eval_every=200, also=())

@@ -30,7 +30,7 @@ from experiments.running.gpu_schedule import GpuSchedule
 from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
-from experiments.shared.scales import CPU_CIFAR10, PAPER_CIFAR10, SMOKE
+from experiments.settings import CPU, PAPER, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import pretended
 
@@ -122,7 +122,7 @@ def test_the_option_takes_the_first_of_the_visible_gpus(monkeypatch, wanted, exp
     assert (execution.device, execution.gpu_names) == ("cuda", expected)
 
 
-WRN = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10_authors", precision="float32")
+WRN = PAPER.but(dataset="cifar100", model="wrn28_10_authors", precision="float32")
 
 
 def placed(configs, gpus):
@@ -135,8 +135,8 @@ def placed(configs, gpus):
     [
         (SMOKE, 1, 8, 80, 1, 1),
         (SMOKE, 16, 8, 80, 8, 1),
-        (PAPER_CIFAR10, 1, 8, 80, 1, 1),
-        (PAPER_CIFAR10, 6, 8, 80, 6, 1),
+        (PAPER, 1, 8, 80, 1, 1),
+        (PAPER, 6, 8, 80, 6, 1),
         (WRN, 1, 1, 80, 1, 1),
         (WRN, 1, 16, 80, 1, 8),
         (WRN, 1, 7, 80, 1, 4),
@@ -158,7 +158,7 @@ def test_a_run_is_spread_only_if_that_is_faster_or_it_needs_the_memory(
 
 
 @settings(max_examples=25, deadline=None)
-@given(st.lists(st.sampled_from([SMOKE, PAPER_CIFAR10, WRN, WRN.but(precision="tf32")]), min_size=1, max_size=9))
+@given(st.lists(st.sampled_from([SMOKE, PAPER, WRN, WRN.but(precision="tf32")]), min_size=1, max_size=9))
 def test_more_gpus_are_never_slower(configs):
     with patch("experiments.running.gpus.free_gpu_memory", lambda _: [80e9] * 9):
         seconds = [placed(configs, gpus).seconds for gpus in range(1, 10)]
@@ -318,17 +318,17 @@ def test_impossible_requests_are_rejected(monkeypatch, tmp_path, options, variab
 @pytest.mark.parametrize(
     ("config", "options", "gpus", "variables", "expected"),
     [
-        (PAPER_CIFAR10, {}, 8, "", ["8 idle GPUs", "--device cuda", "--gpus all"]),
-        (PAPER_CIFAR10, {}, 8, f"{VISIBLE}=3", ["1 idle GPU,", "--device cuda"]),
-        (PAPER_CIFAR10, {"engine": "fused"}, 1, "", ["--device cuda and leave out --engine fused"]),
-        (CPU_CIFAR10.but(epochs=40), {"threads": 1, "engine": "loop"}, 1, "", ["--device cuda"]),  # 90 s
-        (PAPER_CIFAR10, {}, 8, "WORLD_SIZE=2", ["--device cuda"]),
-        (PAPER_CIFAR10, {"device": "cuda"}, 8, "", ["1 of the 8", "--gpus all"]),
-        (PAPER_CIFAR10, {"gpus": "all"}, 3, "", ["1 of the 3", "not be faster"]),
-        (PAPER_CIFAR10, {"device": "cuda"}, 1, "", []),
-        (PAPER_CIFAR10, {"gpus": 1}, 8, "", []),
-        (PAPER_CIFAR10, {}, 8, "SLURM_JOB_ID=1", []),
-        (PAPER_CIFAR10, {}, 0, "", []),
+        (PAPER, {}, 8, "", ["8 idle GPUs", "--device cuda", "--gpus all"]),
+        (PAPER, {}, 8, f"{VISIBLE}=3", ["1 idle GPU,", "--device cuda"]),
+        (PAPER, {"engine": "fused"}, 1, "", ["--device cuda and leave out --engine fused"]),
+        (CPU.but(epochs=40), {"threads": 1, "engine": "loop"}, 1, "", ["--device cuda"]),  # 90 s
+        (PAPER, {}, 8, "WORLD_SIZE=2", ["--device cuda"]),
+        (PAPER, {"device": "cuda"}, 8, "", ["1 of the 8", "--gpus all"]),
+        (PAPER, {"gpus": "all"}, 3, "", ["1 of the 3", "not be faster"]),
+        (PAPER, {"device": "cuda"}, 1, "", []),
+        (PAPER, {"gpus": 1}, 8, "", []),
+        (PAPER, {}, 8, "SLURM_JOB_ID=1", []),
+        (PAPER, {}, 0, "", []),
         (SMOKE, {}, 8, "", []),
     ],
 )

@@ -17,7 +17,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import study_named
 from experiments.study.lookup import find_runs
 from tests.helpers import warm
 from tests.helpers.calling import call
@@ -54,7 +54,7 @@ def script(*arguments: str, missing=(), folder=ROOT) -> subprocess.CompletedProc
 
 
 def keys_of(*scripts, **selection):
-    return {run.config.key for name in scripts for run in load_study(name).planned_runs("paper", **selection)}
+    return {run.config.key for name in scripts for run in study_named(name).planned_runs("paper", **selection)}
 
 
 SIX = "main_result", "final_accuracy", "convergence", "sparsity", "communication", "ablation"
@@ -97,7 +97,7 @@ def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained
     ended = call(paper_grid, "--stages", "3", "--results", tmp_path)
     assert ended.code == 0 and f"{len(lines)} runs, 0 missing" in ended.out, ended.err
     assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
-    found = [row.config for row in load_study("sparsity").load(tmp_path, "paper").rows if row.runs]
+    found = [row.config for row in study_named("sparsity").load(tmp_path, "paper").rows if row.runs]
     assert {config.method for config in found if config.graph == "paper:38.5"} >= {"dpsgd_released", "matcha", "aldsgd"}
 
 

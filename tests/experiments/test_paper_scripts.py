@@ -15,7 +15,7 @@ from experiments.cli import output
 from experiments.report.terminal import to_terminal
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
-from experiments.shared.scales import CIFAR10
+from experiments.settings import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
 from experiments.studies.extended import main_result as extended
 from experiments.study.changed import changed_experiments

@@ -15,7 +15,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.interrupted import Layout
 from experiments.running.options import Execution, may_use_all_cores
 from experiments.running.placement import Job, place
-from experiments.shared.scales import MID, PAPER_CIFAR10, SMOKE
+from experiments.settings import MID, PAPER, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.fused_engine import needs_compiler
 
@@ -31,18 +31,18 @@ def expected_engine(job, execution):
 @pytest.mark.parametrize(
     ("config", "runs", "cores", "gigabytes", "expected"),
     [
-        (PAPER_CIFAR10, 1, 1, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10, 1, 2, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10, 1, 64, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10, 2, 8, 64, (2, 1, "fused")),
-        (PAPER_CIFAR10, 40, 8, 64, (8, 1, "fused")),
-        (PAPER_CIFAR10, 40, 8, 3, (2, 1, "fused")),
-        (PAPER_CIFAR10, 40, 2, 0, (1, 1, "fused")),
-        (PAPER_CIFAR10.but(model="wrn28_10"), 1, 2, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10.but(precision="float64"), 1, 2, 64, (1, 2, "auto")),
-        (PAPER_CIFAR10.but(precision="float64"), 1, 6, 64, (1, 2, "auto")),
-        (PAPER_CIFAR10.but(precision="float64"), 1, 8, 3, (1, 2, "auto")),
-        (PAPER_CIFAR10.but(virtual=True), 1, 2, 64, (1, 1, "fused")),
+        (PAPER, 1, 1, 64, (1, 1, "fused")),
+        (PAPER, 1, 2, 64, (1, 1, "fused")),
+        (PAPER, 1, 64, 64, (1, 1, "fused")),
+        (PAPER, 2, 8, 64, (2, 1, "fused")),
+        (PAPER, 40, 8, 64, (8, 1, "fused")),
+        (PAPER, 40, 8, 3, (2, 1, "fused")),
+        (PAPER, 40, 2, 0, (1, 1, "fused")),
+        (PAPER.but(model="wrn28_10"), 1, 2, 64, (1, 1, "fused")),
+        (PAPER.but(precision="float64"), 1, 2, 64, (1, 2, "auto")),
+        (PAPER.but(precision="float64"), 1, 6, 64, (1, 2, "auto")),
+        (PAPER.but(precision="float64"), 1, 8, 3, (1, 2, "auto")),
+        (PAPER.but(virtual=True), 1, 2, 64, (1, 1, "fused")),
         (MID, 1, 2, 64, (1, 1, "fused")),
         (SMOKE, 4, 8, 64, (1, 1, "auto")),
     ],
@@ -162,7 +162,7 @@ def test_a_resumed_run_keeps_its_processes_and_threads_if_they_fit(layout, left,
     monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     monkeypatch.setattr(estimate, "cores", lambda: cores)
     monkeypatch.setattr(placement, "available_memory", lambda: 64e9)
-    jobs = [job_of(PAPER_CIFAR10, left=left, engine="fused", layout=layout)]
-    jobs += [job_of(PAPER_CIFAR10.but(seed=seed)) for seed in range(1, runs)]
+    jobs = [job_of(PAPER, left=left, engine="fused", layout=layout)]
+    jobs += [job_of(PAPER.but(seed=seed)) for seed in range(1, runs)]
     chosen = place(jobs, Execution(all_cores=True))
-    assert (chosen.common.jobs, chosen.of(PAPER_CIFAR10).processes, chosen.of(PAPER_CIFAR10).threads) == expected
+    assert (chosen.common.jobs, chosen.of(PAPER).processes, chosen.of(PAPER).threads) == expected

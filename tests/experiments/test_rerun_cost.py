@@ -17,7 +17,7 @@ from experiments.running import estimate, timing
 from experiments.running.cost import ONE_GPU, describe_cost, format_costs, jobs_of
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.options import Execution
-from experiments.shared.scales import CPU_CIFAR10, MID, PAPER_CIFAR10, SMOKE
+from experiments.settings import CPU, MID, PAPER, SMOKE
 from figures.paper import main_result as main_figure
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
@@ -25,7 +25,7 @@ from tests.helpers.pretended_gpu import NAME, pretended
 from tests.helpers.studies import run_study
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
-WRN = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10_authors")
+WRN = PAPER.but(dataset="cifar100", model="wrn28_10_authors")
 
 
 @pytest.fixture
@@ -51,10 +51,10 @@ def benchmark(monkeypatch, tmp_path):
 @pytest.mark.parametrize(
     ("config", "options", "ms"),
     [
-        (PAPER_CIFAR10, {}, 3),
-        (PAPER_CIFAR10, {"deterministic": True}, 9),
-        (PAPER_CIFAR10, {"engine": "streams"}, 9),
-        (PAPER_CIFAR10, {"engine": "loop"}, 90),
+        (PAPER, {}, 3),
+        (PAPER, {"deterministic": True}, 9),
+        (PAPER, {"engine": "streams"}, 9),
+        (PAPER, {"engine": "loop"}, 90),
         (WRN, {}, 120),
         (WRN.but(precision="tf32"), {}, 30),
         (WRN.but(precision="bf16"), {}, 120),
@@ -68,7 +68,7 @@ def test_a_step_on_a_gpu_takes_what_the_benchmark_has_timed(benchmark, config, o
 
 def test_the_estimate_agrees_with_the_recorded_run_that_had_its_gpu_to_itself():
     (run,) = RunStore(RESULTS).found({"af096055de5d"}).values()
-    assert run_seconds(PAPER_CIFAR10, ONE_GPU) == pytest.approx(run.meta["extra"]["seconds_total"], rel=0.25)
+    assert run_seconds(PAPER, ONE_GPU) == pytest.approx(run.meta["extra"]["seconds_total"], rel=0.25)
 
 
 def test_the_estimate_for_preset_mid_agrees_with_the_recorded_runs():
@@ -78,7 +78,7 @@ def test_the_estimate_for_preset_mid_agrees_with_the_recorded_runs():
 
 
 def test_a_hint_names_the_devices_the_datasets_and_the_first_seed(benchmark):
-    configs = [config.but(seed=seed) for config in (PAPER_CIFAR10, WRN) for seed in range(3)]
+    configs = [config.but(seed=seed) for config in (PAPER, WRN) for seed in range(3)]
     resnet, wrn = (5 + 78_125 * ms / 1000 * (1 + 2 * 40 * 9 * 10_000 / 3 / 10**7) for ms in (3, 120))
     parts = [roughly(seconds) for seconds in (3 * resnet, 3 * wrn, resnet + wrn, 2 * (resnet + wrn))]
     on_gpu, on_cpu = describe_cost(configs + configs).split(", or ")
@@ -92,7 +92,7 @@ def test_a_hint_names_the_devices_the_datasets_and_the_first_seed(benchmark):
     )
 
 
-@pytest.mark.parametrize(("config", "execution"), [(CPU_CIFAR10, None), (MID, Execution(threads=1))])
+@pytest.mark.parametrize(("config", "execution"), [(CPU, None), (MID, Execution(threads=1))])
 def test_a_command_that_stays_on_the_cpu_gets_no_time_for_a_gpu(config, execution):
     assert re.fullmatch(r"Training takes about \d+ \w+ on one CPU core\.", describe_cost([config], execution))
 

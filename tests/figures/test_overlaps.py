@@ -12,7 +12,7 @@ from matplotlib.transforms import Bbox
 from aldsgd import ALDSGD
 from aldsgd.logs import read_log
 from aldsgd.plots import sheets, style
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import study_named
 from tests.helpers.made_up_runs import write_run
 
 pytestmark = pytest.mark.long
@@ -82,7 +82,7 @@ def figure_of(name, log, width):
 
 def made_up(name, folder, seed, methods):
     """Return a full-size log with gains of both signs and of any size, and with unequal numbers of seeds."""
-    study, generator = load_study(name), np.random.default_rng(seed)
+    study, generator = study_named(name), np.random.default_rng(seed)
     selection = {"overrides": {"methods": methods}, "seeds": range(3)}
     level, spread = generator.choice([0.6, 0.9, 0.98]), generator.choice([0.003, 0.03])
     for config in {trial.config.key: trial.config for trial, _ in study.plan("paper", **selection)}.values():
@@ -141,7 +141,7 @@ def test_variants_that_win_or_lose(name, seed, variants, width, tmp_path, boxes)
 
 @pytest.mark.parametrize("gain", [-8, -3, -0.2, 0, 0.2, 3])
 def test_the_main_figure_draws_a_variant_against_the_baseline_and_al_dsgd(gain, tmp_path, boxes):
-    study, overrides = load_study("main_result"), {"methods": [f"{__name__}:Soft"]}
+    study, overrides = study_named("main_result"), {"methods": [f"{__name__}:Soft"]}
     for (trial, _), worst in zip(study.plan("paper", overrides=overrides), (87, 93, 93 + gain), strict=False):
         write_run(tmp_path, trial.config, [(worst + worker / 10) / 100 for worker in range(8)])
     figure = figure_of("main_result", study.load_log([tmp_path], "paper", overrides=overrides), style.PAGE_WIDTH)

@@ -10,7 +10,7 @@ import pytest
 
 from aldsgd.logs import read_log
 from aldsgd.plots import style
-from experiments.study.catalogue import load_log, load_study
+from experiments.study.catalogue import load_log, study_named
 from figures.catalogue import plot_function
 from figures.paper import main_result
 from tests.helpers.plotted import assert_shows
@@ -22,7 +22,7 @@ SCRIPTS += ["causes"]
 
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_committed_source_data_is_in_the_figure(name):
-    study = load_study(name)
+    study = study_named(name)
     figure = style.make(plot_function(study), load_log(name, ROOT / "results"))
     stem = study.output + ".mid" * (name in SCRIPTS[1:6])
     assert_shows(figure, ROOT / "figures" / "generated" / f"{stem}.source.csv")
@@ -32,7 +32,7 @@ def test_the_committed_source_data_is_in_the_figure(name):
 @pytest.mark.long
 @pytest.mark.parametrize("name", SCRIPTS[1:5])
 def test_a_full_size_figure_shows_its_source_data_under_the_names_of_its_table(name):
-    study = load_study(name)
+    study = study_named(name)
     log = read_log(ROOT / "results" / f"{name}.paper.csv")
     figure = style.make(plot_function(study), log)
     assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.paper.source.csv")

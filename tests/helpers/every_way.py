@@ -22,10 +22,10 @@ def main(name):
     aldsgd("all", "--paper", "--only", name, "--preset", "smoke", "--results", "all")
 
     from experiments.running.configuration import DEFAULTS
-    from experiments.study.catalogue import load_study
+    from experiments.study.catalogue import study_named
     from experiments.study.overrides import as_flags
 
-    study = load_study(name)
+    study = study_named(name)
     for trial, seeds in study.plan("smoke"):
         fields = {field: value for field in DEFAULTS if (value := getattr(trial.config, field)) != DEFAULTS[field]}
         words = as_flags(fields | trial.config.options)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import paper_tables
 from aldsgd.records.listings import load_experiment
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import study_named
 from tests.helpers.clone import ROOT
 from tests.helpers.pages import commands_of
 
@@ -99,7 +99,7 @@ def check_quickstart(line, output, clone):
 
 def check_recorded_table(line, output, clone):
     script, preset = re.search(r"experiments\.(\w+) --preset (\w+)", line).groups()
-    table = load_study(script).output
+    table = study_named(script).output
     assert output.startswith(f"Preset {preset}: ") and table_rows(output) == recorded_rows(f"{table}.{preset}")
     assert (clone / f"my_figures/{table}_{preset}.pdf").is_file()
 

@@ -125,7 +125,7 @@ def test_harmless_changes_give_the_same_log(log, tmp_path, change, options):
 @pytest.mark.parametrize(
     ("change", "options", "cause"),
     [
-        (lambda cells: cells, {"sep": ";"}, "with commas"),
+        (lambda cells: cells, {"sep": ";"}, "semicolons"),
         (lambda cells: cells, {"encoding": "utf-16"}, "UTF-8"),
         (lambda cells: cells.drop(columns="seed"), {}, "lacks seed"),
         (lambda cells: cells.head(0), {}, "no rows"),

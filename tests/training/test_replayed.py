@@ -39,7 +39,7 @@ from baselines.related.sgp import PushSum
 from baselines.related.sparseloco import SparseLoCo
 from baselines.related.streaming_diloco import StreamingDiLoCo
 from baselines.single import Single
-from experiments.shared.scales import SMOKE
+from experiments.settings import SMOKE
 from tests.helpers.pretended_gpu import GPU, aside
 
 pytestmark = [

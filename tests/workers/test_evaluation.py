@@ -28,7 +28,7 @@ from baselines.allreduce import AllReduce
 from baselines.single import Single
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
-from experiments.shared.scales import PAPER_CIFAR10
+from experiments.settings import PAPER
 from tests.helpers.small_data import small_digits, with_batchnorm
 
 
@@ -401,9 +401,9 @@ def test_a_subset_can_follow_from_a_seed():
 
 @pytest.mark.long
 def test_commands_log_fresh_statistics_for_the_papers_network_under_the_recorded_key(tmp_path):
-    recorded = PAPER_CIFAR10.but(graph="paper:100", method="dpsgd_released")
+    recorded = PAPER.but(graph="paper:100", method="dpsgd_released")
     assert recorded.key == "808db88a413f"
-    short = PAPER_CIFAR10.but(dataset="digits", train_images=128, test_images=20, epochs=2, eval_every=1, lr=0.01)
+    short = PAPER.but(dataset="digits", train_images=128, test_images=20, epochs=2, eval_every=1, lr=0.01)
     run = train_run(RunStore(tmp_path), short, Execution(engine="loop"))
     assert "also" not in run.config
     assert np.isfinite(run.series("fresh_worst_accuracy")).tolist() == [True, True]

@@ -42,12 +42,13 @@ from aldsgd.tables.paired import Measure, differences
 from experiments.report.study_table import MEAN, WORST, by_label, study_runs, versus
 from experiments.running.configuration import DEFAULTS, RunConfig
 from experiments.running.script import script
-from experiments.shared.scales import CPU_FASHION, FORMS, PAPER_CIFAR10, SMOKE, Entry, method
+from experiments.settings import PAPER, SMOKE
+from experiments.shared.scales import CPU_FASHION, FORMS, Entry, method
 
 CPU = CPU_FASHION.but(
     train_images=3000, test_images=1000, epochs=4, lr_drops=((2, 0.1), (3, 0.1)), eval_every=1, interim_images=200
 )
-BASES = {"smoke": SMOKE, "cpu": CPU, "paper": PAPER_CIFAR10}
+BASES = {"smoke": SMOKE, "cpu": CPU, "paper": PAPER}
 METHODS = (*dict.fromkeys(FORMS.values()), *FORMS)
 #: The methods that preset smoke leaves out.
 FURTHER = (

@@ -3,12 +3,13 @@
 from collections.abc import Callable, Mapping
 
 from experiments.running.configuration import RunConfig
+from experiments.settings import PAPER, SMOKE
 from experiments.shared.rates import LEADERS
-from experiments.shared.scales import LEADING, PAPER_CIFAR10, PROPOSED, SMOKE, Entry, method
+from experiments.shared.scales import LEADING, PROPOSED, Entry, method
 from experiments.studies.common.heterogeneous import NOISE, spread_rates
 
 SEEDS = {"smoke": (0, 1), "cpu": tuple(range(10)), "paper": (0, 1, 2, 3, 4)}
-BASES = {"smoke": SMOKE, "cpu": LEADING, "paper": PAPER_CIFAR10}
+BASES = {"smoke": SMOKE, "cpu": LEADING, "paper": PAPER}
 #: Rules that go by something, and what they are compared with.
 RULES = (
     "AL-DSGD on D-PSGD", "AL-DSGD, receiver judges", "AL-DSGD, soft", "AL-DSGD, translation", "AL-DSGD, fading",

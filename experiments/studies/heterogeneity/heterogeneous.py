@@ -22,8 +22,8 @@ Cost: one CPU core; 210 runs of about 3 s, 11 minutes in total. Preset mid: 490 
 
 from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
+from experiments.settings import SEEDS as OTHERS
 from experiments.shared.scales import MID_FASHION, SMALL, Entry, method
-from experiments.shared.scales import SEEDS as OTHERS
 from experiments.studies.common.heterogeneous import COMPARED, MID_COMPARED, at_rate, conditions
 
 SEEDS = OTHERS | {"mid": tuple(range(10))}

@@ -22,15 +22,16 @@ Cost: one CPU core; 105 runs of about 15 s.
 """
 
 from experiments.running.script import script
+from experiments.settings import CPU, SMOKE
 from experiments.shared.rates import LEADERS
-from experiments.shared.scales import CPU_CIFAR10, SMOKE, Entry
+from experiments.shared.scales import Entry
 from experiments.studies.common.leader_studies import CIFAR10_COMPARED as COMPARED
 from experiments.studies.common.leader_studies import CIFAR10_SEARCH as CHOSEN
 from experiments.studies.common.leader_studies import compared, conditions
 from experiments.studies.common.leader_table import table
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4)}
-BASES = {"smoke": SMOKE, "cpu": CPU_CIFAR10.but(eval_every=CPU_CIFAR10.epochs)}
+BASES = {"smoke": SMOKE, "cpu": CPU.but(eval_every=CPU.epochs)}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

@@ -14,14 +14,15 @@ Cost: one CPU core; 2 runs of about 30 minutes.
 """
 
 from experiments.running.script import script
-from experiments.shared.scales import PAPER_CIFAR10, PLAIN, Entry, method
+from experiments.settings import PAPER
+from experiments.shared.scales import PLAIN, Entry, method
 
 SEEDS = dict.fromkeys(("smoke", "cpu", "paper"), (0,))
 #: Not one of ``experiments.all``.
 APART = True
 EPOCHS = {"smoke": 1, "cpu": 3, "paper": 200}
 EVAL_EVERY = {"smoke": 1, "cpu": 3, "paper": 1}
-PAPER = PAPER_CIFAR10.but(graph="paper:100", **PLAIN)
+PAPER = PAPER.but(graph="paper:100", **PLAIN)
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

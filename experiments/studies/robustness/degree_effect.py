@@ -25,7 +25,8 @@ from aldsgd.tables.paired import Measure
 from experiments.report.study_table import by_label, of_run
 from experiments.running.record import graph_of
 from experiments.running.script import script
-from experiments.shared.scales import CIFAR10, Entry
+from experiments.settings import CIFAR10
+from experiments.shared.scales import Entry
 from experiments.shared.setups.paper import cell
 
 

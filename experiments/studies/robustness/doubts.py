@@ -32,8 +32,9 @@ Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shar
 from aldsgd.tables.paired import Measure
 from experiments.report.study_table import AVERAGED, MEGABYTES, RATE, REFERENCE, WORST, by_label, versus
 from experiments.running.script import script
+from experiments.settings import MID, SMOKE
 from experiments.shared.rates import OWN_RATES, at_own_rates, own_rate
-from experiments.shared.scales import MID, OTHERWISE, SMOKE, Entry, method
+from experiments.shared.scales import OTHERWISE, Entry, method
 from experiments.shared.setups.paper import CONTROL, HEADLINE
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}

@@ -15,8 +15,9 @@ Cost: one CPU core. Preset mid: 15 runs of about 10 minutes.
 
 from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.script import script
+from experiments.settings import SMOKE
 from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import GROUPS, SMOKE, Entry, method
+from experiments.shared.scales import GROUPS, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}
 COMPARED = ("D-PSGD", "AL-DSGD, three graphs", "all-reduce")

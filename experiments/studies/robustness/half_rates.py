@@ -21,8 +21,9 @@ from itertools import product
 from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
+from experiments.settings import MID, SMOKE
 from experiments.shared.rates import OWN_RATES
-from experiments.shared.scales import MID, MID_CNN, SMOKE, Entry, method
+from experiments.shared.scales import MID_CNN, Entry, method
 from experiments.shared.setups.paper import cell, of_graphs
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}

@@ -22,8 +22,9 @@ Cost: one CPU core; 35 runs of about 4 minutes.
 
 from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.script import script
+from experiments.settings import SMOKE
 from experiments.shared.rates import at_own_rates, at_shared_rate, own_rate
-from experiments.shared.scales import MOMENTUM, SMOKE, Entry, method
+from experiments.shared.scales import MOMENTUM, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}
 COMPARED = ("D-PSGD", "D-PSGD, three graphs", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "all-reduce")

@@ -25,7 +25,8 @@ from typing import Any
 
 from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
-from experiments.shared.scales import CIFAR10, Entry, method
+from experiments.settings import CIFAR10
+from experiments.shared.scales import Entry, method
 
 STARTS: dict[str, dict[str, Any]] = {
     "same": {"start": "same"},

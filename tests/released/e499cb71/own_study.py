@@ -8,7 +8,7 @@ from experiments.cli.study_command import main
 
 from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import on_equal_terms
-from experiments.shared.scales import CIFAR10
+from experiments.settings import CIFAR10
 
 
 def trials(preset):
