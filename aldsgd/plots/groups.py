@@ -66,7 +66,7 @@ def plot_by_group(log: pd.DataFrame) -> Figure:
     lines: dict[str, list[str]] = {method: [] for method in runs["method"]}
     for name, gain in zip(("mean", "worst"), gains, strict=True):
         for (_, method), text in values.gain_texts(gain)["mean"].items():
-            lines[method].append(f"{name}{'' if narrow() else ' worker'} {text}" * (text != "diverged"))
+            lines[method].append(f"{name}{'' if narrow() else ' worker'} {text}")
     panels.write_above(accuracies, ["\n".join(own) for own in lines.values()], [True] * len(lines))
     accuracies.set_xticks(ticks := pd.concat(centres), ticks.index)
     accuracies.set(xlim=(-0.5, len(runs) - 0.5), xlabel="size of the worker's connected group", ylabel=values.ACCURACY)

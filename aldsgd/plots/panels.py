@@ -181,7 +181,9 @@ def finish(figure: Figure, log: pd.DataFrame, frame: pd.DataFrame, *sentences: s
     if graph.startswith("paper:"):  # the authors' percentages mean nothing outside their paper
         level = level_name(graph)
         setting = setting.replace(f"{level} graphs", f'graphs of {edges} edges that the authors call "{level}"')
-    apart = "GPU runs that differ from seed 0 are left out by a pre-registered rule." * int(whole(log)["apart"].any())
+    apart = "GPU runs that differ from seed 0 are left out by a pre-registered rule." * (
+        whole(log)["apart"].nunique() > 1
+    )
     frame = frame[["panel", *frame.columns.drop("panel")]]
     return style.describe(
         figure, frame, *sentences, seeds if counts.max() > 1 else "Each method was run once.", apart, setting

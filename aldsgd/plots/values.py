@@ -31,7 +31,7 @@ def whole(log: pd.DataFrame) -> pd.DataFrame:
 
 def drawable(log: pd.DataFrame) -> pd.DataFrame:
     """Return the runs that may be averaged, with the names of the legend, and their panel's title as ``block``."""
-    log = logs.mark_borrowed(logs.pooled(log))
+    log = logs.mark_borrowed(log if log["apart"].all() else logs.pooled(log))
     blocks = log[logs.BLOCK].drop_duplicates()
     return log.assign(block=block_names(blocks).to_numpy()[log.groupby(logs.BLOCK, sort=False).ngroup()])
 
@@ -88,7 +88,7 @@ def gain_texts(gains: pd.DataFrame) -> pd.DataFrame:
     means = logs.over_seeds(gains, "value", ["block", "method"]).set_index(["block", "method"])
     return pd.DataFrame(
         {
-            "mean": ["diverged" if pd.isna(mean) else f"{mean:+z.1f}" for mean in means["mean"]],
+            "mean": ["\N{EN DASH}" if pd.isna(mean) else f"{mean:+z.1f}" for mean in means["mean"]],
             "interval": ["" if pd.isna(half) else f"± {half:.1f}" for half in means["half_width"]],
             "excludes_zero": means["mean"].abs() > means["half_width"],
         },

@@ -57,8 +57,8 @@ def plot(log: pd.DataFrame, notes: str = "") -> Figure:
         look = {"marker": marker, "color": color, "mec": color, "mfc": face, "ms": 4, "mew": 0.8, "linestyle": "none"}
         sns.lineplot(data, x="value", y="line", **look, **bars, zorder=3, ax=axes)
         handles += [Line2D([], [], label=label, **look)] if label else []
-        for line in data.loc[data["diverged"], "line"].unique():
-            axes.text(0.03, line, "diverged", transform=axes.get_yaxis_transform(), color=style.ALERT, size=small())
+    for line in accuracies.loc[accuracies["diverged"], "line"].unique():
+        left.text(0.03, line, "diverged", transform=left.get_yaxis_transform(), color=style.ALERT, size=small())
     right.axvline(0, color="0.3", linewidth=0.7, zorder=1)
     left.set(title="Worst worker", xlabel=values.ACCURACY, ylabel="")
     right.set(title="Gain over the baseline of the block", xlabel="percentage points")

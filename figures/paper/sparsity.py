@@ -57,11 +57,14 @@ def plot(log: pd.DataFrame) -> Figure:
             legend=False,
             ax=axes,
         )
-        for method, graph in data.loc[data["diverged"], ["method", "graph"]].drop_duplicates().to_numpy():
-            offset = dodge * (methods.index(method) / max(len(methods) - 1, 1) - 0.5)
-            panels.mark_diverged(axes, [order.index(graph) + offset], color=looks[method].color)
-        if "gain" in axes.get_ylabel():
+        if values.GAIN in axes.get_ylabel():
+            axes.update_datalim([(0, -0.1), (0, 0.1)])  # in case no gain has a value
             axes.axhline(0, **panels.REFERENCE)
+            axes.autoscale(axis="y")
+        else:
+            for method, graph in data.loc[data["diverged"], ["method", "graph"]].drop_duplicates().to_numpy():
+                offset = dodge * (methods.index(method) - (len(methods) - 1) / 2) / max(len(methods) - 1, 1)
+                panels.mark_diverged(axes, [order.index(graph) + offset], color=looks[method].color)
         axes.set_xticks(range(len(order)), levels["edges"].astype("string").fillna(levels["graph"].map(style.verbatim)))
         axes.set_xlabel("edges per graph")
         panels.separate(axes, len(order))

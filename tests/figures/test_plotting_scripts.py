@@ -138,6 +138,7 @@ def test_one_diverged_seed_is_marked_and_leaves_no_mean(name):
     assert "diverged" in style.caption_of(figure)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("preset", ["paper", "mid"])
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_a_figure_of_runs_that_all_diverged(name, preset):
@@ -145,6 +146,15 @@ def test_a_figure_of_runs_that_all_diverged(name, preset):
     figure = style.make(plot_of(name), log)
     assert style.SOURCES[figure]["value"].isna().all()
     assert any("diverged" in text.get_text() for text in figure.findobj(Text))
+
+
+@pytest.mark.parametrize(("apart", "drawn"), [({1, 2, 3, 4}, {0}), ({0, 1, 2, 3, 4}, {0, 1, 2, 3, 4})])
+def test_runs_that_a_rule_sets_apart_are_never_averaged_with_the_others(apart, drawn):
+    log = log_of("main_result")
+    with style.sheet():
+        figure = plot_of("main_result")(log.assign(apart=log["seed"].isin(apart)))
+    assert set(style.SOURCES[figure]["seed"]) == drawn
+    assert ("left out by a pre-registered rule" in style.caption_of(figure)) == (drawn == {0})
 
 
 @pytest.fixture(scope="module")
@@ -175,6 +185,7 @@ def test_a_damaged_log_gives_its_cause_in_one_line(damage, cause, cells, tmp_pat
     assert error.count("\n") == 1 and cause in error and not list(tmp_path.glob("out/figure*"))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_a_log_without_the_baselines_runs_has_no_gains(name, tmp_path):
     log = log_of(name).query("baseline != '' and seed < 3")
