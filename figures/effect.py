@@ -114,13 +114,16 @@ def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
     if not is_shared:
         values = values.iloc[pd.factorize(values["group"])[0].argsort(kind="stable")]
     values = values.assign(method=values["name"], x=values["setting"].map(ticks["x"]))
+    looks, varied = palette.looks(runs.sort_values("hidden", kind="stable"), "name"), set(runs["name"][~runs["hidden"]])
     figure = plot_curves(
         values[[*SOURCE, "baseline", "hidden", "x"]],
-        palette.looks(runs.assign(method=runs["name"]).sort_values("hidden", kind="stable")),
+        {name: look if name in varied else look._replace(marker="") for name, look in looks.items()},
         f"The final {quantity.name} of each comparison's methods, and the same minus {reference}, paired by seed.",
         columns=3 if is_shared and values["title"].nunique() != 4 else 2,
     )
     for axes, (_, own) in zip(figure.axes, values.groupby("title", sort=False), strict=True):
+        if style.narrow() and axes is not figure.axes[0]:
+            axes.sharex(figure.axes[0])
         if own["baseline"].notna().any():
             axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
         axes.set_xscale("log" if _is_logarithmic(ticks["x"]) else "linear")
@@ -172,7 +175,7 @@ def _plot_heat_maps(runs: pd.DataFrame, quantity: Quantity) -> Figure:
         for axis, name, own in zip((axes.yaxis, axes.xaxis), names, ticks, strict=True):
             axis.set_ticks(range(len(own)), map(value_text, own))
             axis.set_label_text(_axis_name(name))
-        axes.set_title(style.verbatim(title))
+        axes.set_title(style.verbatim(title.replace(": ", ":\n", 1)))
         axes.grid(False)
     style.letter_panels(figure)
     source = values.assign(method=values["name"], title=values["title"].map(panels).map(style.panel_letter))[SOURCE]

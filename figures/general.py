@@ -16,10 +16,11 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, LogLocator, ScalarFormatter
 
 from aldsgd.plots import palette, style
-from aldsgd.plots.curves import looks_of
+from aldsgd.plots.curves import looks_of, marker_size
 from aldsgd.plots.sheets import SMALLEST, figure_size
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Table, is_heading
+from aldsgd.tables.headings import shown_label
 from aldsgd.tables.setting import describe_setting
 from aldsgd.tables.words import CONDITIONS, SPOKEN, without_folder
 from experiments.report.study_table import ENDS, by_label, methods, study_runs
@@ -132,7 +133,8 @@ def _plot_panel(axes: Axes, panel: Panel, names: Sequence[str], looks: Mapping[s
             axes.text(0.03, place, text, color=color, **where)
         else:
             error = interval.half_width if math.isfinite(interval.half_width) else None
-            axes.errorbar(interval.mean, place, xerr=error, color=color, marker=marker, markersize=4.5, elinewidth=1.1)
+            look = {"color": color, "marker": marker, "markersize": marker_size(marker)}
+            axes.errorbar(interval.mean, place, xerr=error, elinewidth=1.1, **look)
 
 
 def _height(texts: Sequence[str]) -> float:
@@ -147,6 +149,7 @@ def plot(table: Table, log: pd.DataFrame) -> Figure:
     rows = (study_runs(log) if "run" in log else log.assign(condition=0, variant=log["method"])).drop_duplicates(
         "method"
     )
+    rows["variant"] = rows["variant"].map(shown_label)
     conditions = _by_condition(columns[0], rows)
     panels = conditions or columns
     names = list(dict.fromkeys(name for panel in panels for name in panel.points))

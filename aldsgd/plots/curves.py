@@ -31,6 +31,10 @@ def looks_of(runs: pd.DataFrame, column: str = "method") -> dict[str, Look]:
     return palette.looks(first.assign(look=declared), column)
 
 
+def marker_size(marker: object) -> float:
+    return 7 if marker == "*" else 4.5  # a star covers less of its square
+
+
 def draw_curves(axes: Axes, values: pd.DataFrame, looks: Mapping[str, Look], *, spans_seeds: bool = False) -> None:
     """Draw each method's mean ``value`` against ``x``. A point at which any seed has no value is a gap.
 
@@ -50,7 +54,8 @@ def draw_curves(axes: Axes, values: pd.DataFrame, looks: Mapping[str, Look], *, 
     has_bars = methods.size().max() <= FEW_POINTS and not spans_seeds
     for index, (method, own) in enumerate(methods):
         x, mean, low, high = own.sort_values("x")[["x", "mean", "low", "high"]].to_numpy(dtype=float).T
-        look = looks.get(str(method), _GREY)._asdict() | {"markersize": 4, "zorder": 2 + (method in looks)}
+        look = looks.get(str(method), _GREY)._asdict() | {"zorder": 2 + (method in looks)}
+        look["markersize"] = marker_size(look["marker"])
         if method in constant:
             axes.plot(x, mean, color=look["color"], linestyle=(4 * index, (4, 4)))  # equal ones alternate their dashes
         elif len(methods) > MOST_LOOKS:
