@@ -15,7 +15,7 @@ from aldsgd.plots import palette, seeds, style
 from aldsgd.plots.palette import Look
 from aldsgd.support.errors import amount
 
-#: Of more curves than this, only so many have a colour and a name. The others are grey, and none has an interval.
+#: Of more curves than this, only a few have a colour and a name. The others are grey, and none has an interval.
 MOST_LOOKS = 12
 #: A curve of more points has a band and about six markers. With fewer, each point has a bar.
 FEW_POINTS = 8
@@ -92,13 +92,16 @@ def plot_curves(
         is_shared: Whether all panels have the same axes.
         bands: The titles of the panels whose bands span the seeds.
     """
-    names = list(looks)
-    named = {names[i]: looks[names[i]] for i in np.linspace(0, len(names) - 1, min(len(names), MOST_LOOKS), dtype=int)}
+    names, named = list(looks), dict(looks)
+    if len(names) > MOST_LOOKS:
+        places = np.linspace(0, len(names) - 1, len(palette.SPARE), dtype=int)
+        colors = [palette.color(index, color) for index, color in enumerate(palette.SPARE)]
+        named = {names[i]: looks[names[i]]._replace(color=color) for i, color in zip(places, colors, strict=True)}
     panels = values.groupby("title", sort=False)
     across, share = 1 if len(panels) <= 3 else 2, "all" if is_shared else ""
     columns = min(len(panels), across if style.narrow() else columns)
     rows = -(-len(panels) // columns)
-    figure, grid = style.grid(rows, columns, 0.9 + 1.9 * rows, 1.3, across=across, sharex=share, sharey=share)
+    figure, grid = style.grid(rows, columns, 0.6 + 1.9 * rows, 1.3, across=across, sharex=share, sharey=share)
     for axes in grid.flat[len(panels) :]:
         axes.remove()
     letters = {}
@@ -108,7 +111,12 @@ def plot_curves(
         letters[title] = style.panel_letter(axes)
     legend = named | ({amount(len(names) - len(named), "other run"): _GREY} if len(named) < len(names) else {})
     is_level = values["baseline"].isna() if "baseline" in values else slice(None)
-    style.key(figure, seeds.handles(legend, values[is_level]))
+    handles = seeds.handles(legend, values[is_level])
+    for handle in handles:
+        handle.set_label(style.wrapped(str(handle.get_label()), style.small(), figure.get_figwidth() - 0.6))
+    style.key(figure, handles)
+    if not style.narrow():  # there, the legend has added its own height
+        figure.set_figheight(figure.get_figheight() + figure.legends[0].get_window_extent().height / figure.dpi)
     style.letter_panels(figure)
     source = values.drop(columns=["title", "x", "hidden"], errors="ignore").assign(panel=values["title"].map(letters))
     drawn = "Each value comes from a single run."

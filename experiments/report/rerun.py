@@ -58,7 +58,8 @@ def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) 
         # Our early records have no hash of their data, so our other runs of the experiment stand in for them.
         is_other = bool(data_conflict([*filter(None, all_ours), *own["run"]]))
         difference, bound = own["value"].mean(skipna=False), scatter(theirs, len(own))
-        verdict = "" if math.isnan(difference + bound) else "yes" if abs(difference) <= bound else "NO"
+        verdict = "not measured" if len(theirs) < 2 else "yes" if abs(difference) <= bound else "NO"
+        verdict = "diverged" if math.isnan(difference) or theirs.hasnans else verdict
         rows[method] = {"recorded": theirs[own["seed"]].mean(skipna=False), "within it": "other data"}
         rows[method] |= {} if is_other else {"difference": difference, "scatter": bound, "within it": verdict}
     runs = runs.join(pd.DataFrame.from_dict(rows, orient="index"), on="method")

@@ -333,8 +333,8 @@ def test_every_curve_has_a_colour_of_its_own_or_is_counted_in_the_legend(tmp_pat
     for number in range(MOST_LOOKS + 3):
         write(tmp_path, "dpsgd", [0], lr=(number + 1) / 100)
     (legend,) = figure_of(latest(tmp_path)).legends
-    assert len({(line.get_color(), line.get_marker()) for line in legend.get_lines()}) == MOST_LOOKS + 1
-    assert legend.get_texts()[-1].get_text() == "3 other runs"
+    assert len({line.get_color() for line in legend.get_lines()}) == len(legend.get_lines()) == 9
+    assert legend.get_texts()[-1].get_text() == f"{MOST_LOOKS + 3 - 8} other runs"
 
 
 def test_after_a_search_the_baseline_is_no_trial(tmp_path):

@@ -230,8 +230,8 @@ def test_several_problems_have_a_column_each_and_a_method_whose_trials_diverge_h
         ["method", "ring, IID", "ring, $100%"],
         ["all-reduce", "50.00 ± 0.00", "56.25 ± 0.00"],
         ["AL-DSGD", "diverged", "68.75 ± 0.00"],
-        ["Cooled", "75.00 ± 0.00", "81.25 ± 0.00"],
-        ["Cooled minus AL-DSGD", "-", "+12.50 ± 0.00"],
+        ["Cooled", "75.00 ± 0.00 (best)", "81.25 ± 0.00 (best)"],
+        ["Cooled minus AL-DSGD", "baseline diverged", "+12.50 ± 0.00"],
     ]
     assert "of the worst worker" in table.caption and "All trials of AL-DSGD (ring, IID) diverged" in table.caption
     assert "AL-DSGD (ring, IID)" not in comparison.chosen
@@ -239,6 +239,17 @@ def test_several_problems_have_a_column_each_and_a_method_whose_trials_diverge_h
     assert comparison.save(tmp_path / "main") and r"ring, \$100\%" in (tmp_path / "main.tex").read_text()
     assert "\\midrule\nCooled minus AL-DSGD" in comparison.to_latex()
     assert comparison.plot().axes[0].get_ylabel().startswith("worst worker's")
+
+
+def test_the_main_table_can_have_the_bytes_beside_each_problem(tmp_path):
+    problems = combine_problems({"dirichlet_alpha": {"IID": None, "skewed": 0.1}})
+    comparison = made_up_comparison(tmp_path, None, problems=problems)
+    head, first, *_ = main_table(comparison.scores, comparison.runs, with_bytes=True).text
+    assert head == ["method", "IID", "IID, MB sent", "skewed", "skewed, MB sent"]
+    assert first == ["all-reduce", "50.00 ± 0.00", "1.0", "56.25 ± 0.00", "1.0"]
+    single = made_up_comparison(tmp_path / "single", None)
+    tables = [main_table(single.scores, single.runs, with_bytes=wanted) for wanted in (False, True)]
+    assert ["MB sent" in table.for_one_column().rows for table in tables] == [False, True]
 
 
 def test_a_search_of_few_trials_is_described_by_the_values_that_it_tries():

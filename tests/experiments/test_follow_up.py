@@ -13,7 +13,7 @@ import pytest
 from matplotlib.colors import to_rgb
 from scipy import stats
 
-from aldsgd.plots import style
+from aldsgd.plots import palette, style
 from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
 from experiments.cli.request import read_request
@@ -138,13 +138,13 @@ def test_an_edit_of_a_custom_method_prints_its_effect(command, tmp_path, monkeyp
     (effect,) = Path("runs").glob("*_edit_effect.csv")
     (after,) = (value for key, value in accuracies().items() if key not in before)
     edited = pd.read_csv(effect, comment="#").iloc[-1]
-    assert edited["mean, effect, mean"] == pytest.approx(after - sum(before.values())) != 0
+    assert edited["mean minus unedited, mean"] == pytest.approx(after - sum(before.values())) != 0
     assert "Effect of the edit" not in train("True"), "the first version has no earlier one"
 
 
 def test_a_variant_does_not_have_a_second_green_beside_matcha():
     for name in ("Relative on D-PSGD", "Smoothed on D-PSGD", *(f"variant {number}" for number in range(20))):
-        looks = style.looks(["D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", name])
+        looks = palette.looks(pd.DataFrame({"method": ["D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", name]}))
         red, green, blue = to_rgb(looks[name].color)
         assert green < max(red, blue)
 
@@ -196,13 +196,15 @@ def test_a_rerun_is_judged_by_the_scatter_of_the_recorded_seeds(yours, verdict, 
     _, several, single = rerun_table(planned, tmp_path / "yours", tmp_path / "ours").text
     bound = stats.t.ppf(0.975, 3) * statistics.stdev(ours) * 2**0.5
     assert several[2:] == [f"{100 * yours:.2f}", "50.00", f"{100 * yours - 50:+.2f}", f"±{bound:.2f}", verdict]
-    assert single[-2:] == ["not measured", ""]
+    assert single[-2:] == ["", "not measured"]
     assert rerun_table(planned[2:], tmp_path / "yours", tmp_path / "ours") is None
 
 
 def test_a_rerun_of_a_script_has_the_names_of_its_table(tmp_path):
-    for row in main_result.STUDY.load(BUNDLED, "mid").rows:
-        RunStore(tmp_path).add(row.runs[0])
+    for recorded in (
+        RunStore(BUNDLED).found(set(main_result.STUDY.load(BUNDLED, "mid").query("seed == 0").key)).values()
+    ):
+        RunStore(tmp_path).add(recorded)
     ended = run_study(main_result, "--preset", "mid", "--seeds", 0, "--results", tmp_path)
     lines = [line for line in ended.out.partition("Your rerun")[2].splitlines() if line.endswith("| yes       |")]
     assert len(lines) == 5 and "As the authors compare: authors' D-PSGD (baseline)" in lines[0], ended.out
