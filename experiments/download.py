@@ -16,12 +16,11 @@ from aldsgd.data.catalogue import DATASETS
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import Session, command
 from experiments.running.options import Execution, Parser
-from experiments.settings import CIFAR100, PAPER
 
 
 def main(_session: Session) -> None:
     names = [name for name, info in DATASETS.items() if info.kind != "bundled"]
-    of_the_paper = [PAPER.dataset, CIFAR100["paper"].dataset]
+    of_the_paper = ["cifar10", "cifar100"]
     arguments = Parser(description=__doc__)
     arguments.add_argument("--data", metavar="DIR", help="folder of the datasets (default: $ALDSGD_DATA, else ./data)")
     arguments.add_argument(

@@ -1,6 +1,6 @@
 """Train the missing runs of the paper's six scripts at full size, the most informative first.
 
-    python -m experiments.paper_grid --list                    the runs, and the hours that the missing ones take
+    python -m experiments.paper_grid --list                    the runs, and the hours, disk space and memory needed
     python -m experiments.paper_grid --measure                 the same for your own GPU or CPU
     python -m experiments.paper_grid --gpus all --data DIR     everything, on all idle GPUs
     python -m experiments.paper_grid --dataset cifar10 --seeds 0 --data DIR    every CIFAR-10 table once
@@ -8,7 +8,7 @@
 
 The same command resumes after an interruption. The runs are those of main_result, final_accuracy,
 convergence, communication, sparsity and ablation. A run that several of them share is trained once.
-Our recorded runs are reused, unless you give --results.
+Our recorded runs are reused, unless you give --results. The whole grid ends with their tables and figures.
 
 Another --precision produces separate runs, which a script shows if it is given the same --precision.
 With three or more seeds, --compare tests whether their accuracies differ from float32's.
@@ -23,22 +23,21 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.support.choices import PRECISIONS
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import paired_interval
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.listing import format_plan
-from experiments.cli.paper_plan import PRESETS, TITLES, Line, Stage, grid
+from experiments.cli.paper_plan import PRESETS, SCRIPTS, TITLES, Line, Stage, grid
 from experiments.cli.run_lists import RunList, add_list_options, distinct, lacking_runs, reuses_recorded_runs
 from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
-from experiments.running.cost import format_costs
+from experiments.running.cost import describe_space, format_costs
 from experiments.running.download_hint import print_download_hint
 from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
-from experiments.settings import CIFAR100, PAPER
-from experiments.shared.trials import Trial
-from experiments.study.catalogue import default_folder
-from experiments.study.lookup import as_stored, load_rows, loading_once
+from experiments.study.catalogue import default_folder, study_named
+from experiments.study.lookup import as_stored, find_runs, loading_once
 
 COMPARED = ("worst", "mean", "averaged")
 MIN_PAIRS = 3
@@ -46,8 +45,7 @@ MIN_PAIRS = 3
 
 def make_parser() -> Parser:
     arguments = parser(__doc__, None, preset="paper", jobs=True, presets=PRESETS)
-    datasets = PAPER.dataset, CIFAR100["paper"].dataset
-    arguments.add_argument("--dataset", nargs="+", choices=datasets, help="only runs on these datasets")
+    arguments.add_argument("--dataset", nargs="+", choices=("cifar10", "cifar100"), help="only runs on these datasets")
     arguments.add_argument(
         "--stages", type=int, nargs="+", choices=[*map(int, Stage)], metavar="STAGE", help="only these; see --list"
     )
@@ -90,25 +88,40 @@ def listing(lines: list[Line], preset: str, folders: list[str], how: Execution, 
         sections.setdefault(f"Stage {stage} ({TITLES[stage]})", []).append((label, config.seed, config))
     missing = {config.key for *_, config in lacking_runs([run for runs in sections.values() for run in runs], folders)}
     stages = {name: [config for *_, config in runs if config.key in missing] for name, runs in sections.items()}
-    return format_plan(f"Preset {preset}", sections, [], missing, format_costs(stages, how, measure=measure))
+    space = describe_space([config for runs in stages.values() for config in runs], how)
+    return format_plan(f"Preset {preset}", sections, [], missing, format_costs(stages, how, measure=measure) + space)
 
 
 def comparison(lines: list[Line], precision: str, folder: str) -> str:
     """Return the final accuracies in ``precision`` minus those in float32, paired by seed, for each configuration."""
     printed = []
-    for label, config in {label: config for _, label, config in lines}.items():
-        seeds = [each.seed for _, name, each in lines if name == label]
-        trials = [Trial(label, config.but(precision=name), "") for name in ("float32", precision)]
-        reference, other = load_rows([(trial, seeds) for trial in trials], [folder])
-        pairs = len(reference.runs.keys() & other.runs.keys())
-        if 0 < pairs < MIN_PAIRS:
-            printed.append(f"{label}: {pairs} pairs of seeds, {MIN_PAIRS} are needed")
-        for measure in COMPARED if pairs >= MIN_PAIRS else ():
-            if gain := other.minus(reference, measure):
-                inside = "contains 0" if abs(gain.mean) <= gain.half_width else "EXCLUDES 0"
-                difference = f"{gain.mean:+.4f} ± {gain.half_width:.4f}"
-                printed.append(f"{label}: {measure}_accuracy {difference} ({pairs} seeds) {inside}")
+    for label in dict.fromkeys(label for _, label, _ in lines):
+        configs = [config for _, name, config in lines if name == label]
+        runs = (find_runs([each.but(precision=name) for each in configs], [folder]) for name in (precision, "float32"))
+        pairs = [(other.final, reference.final) for other, reference in zip(*runs, strict=True) if other and reference]
+        if 0 < len(pairs) < MIN_PAIRS:
+            printed.append(f"{label}: {len(pairs)} pairs of seeds, {MIN_PAIRS} are needed")
+        for name in COMPARED if len(pairs) >= MIN_PAIRS else ():
+            gain = paired_interval(
+                *([final[f"{name}_accuracy"] for final in side] for side in zip(*pairs, strict=True))
+            )
+            inside = "EXCLUDES 0" if abs(gain.mean) > gain.half_width else "contains 0"
+            printed.append(
+                f"{label}: {name}_accuracy {gain.mean:+.4f} ± {gain.half_width:.4f} ({len(pairs)} seeds) {inside}"
+            )
     return "\n".join(printed) or f"no run of the grid exists in float32 and in {precision} with the same seed"
+
+
+def show_scripts(session: Session, options: Namespace) -> None:
+    """Print the table of each script, and write its log, its LaTeX table and its figure."""
+    from experiments.cli.study_command import run_study
+
+    given = [
+        f"--{name}={value}" for name in ("preset", "results", "precision", "link") if (value := vars(options)[name])
+    ]
+    sys.argv[1:] = ["--show", *given, *(["--seeds", *map(str, options.seeds)] if options.seeds else [])]
+    for name in SCRIPTS:
+        run_study(study_named(name), name, session)
 
 
 @loading_once()
@@ -137,6 +150,8 @@ def main(session: Session) -> None:
         lists = [RunList("paper_grid", options.preset, whole, only_complete=True)]
         train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
     print(listing(lines, options.preset, [folder, *recorded], how, measure=options.measure))
+    if not (options.list or options.stages or options.dataset):
+        show_scripts(session, options)
 
 
 if __name__ == "__main__":

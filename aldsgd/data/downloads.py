@@ -1,20 +1,19 @@
-"""Download a file so that a stalled transfer ends, a wrong file is never kept, and an error names its address."""
+"""Download a file so that a passing fault is survived, a stalled transfer ends, and a wrong file is never kept."""
 
 import hashlib
+import ssl
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from functools import partial
-from http.client import HTTPException
 from pathlib import Path
-from urllib.error import HTTPError
-from urllib.request import Request, urlopen
 
 from aldsgd.support.atomic import replace_file
-from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.errors import ConfigError, one_line, package
 
 #: A transfer fails after so many seconds without any data.
 STALL_SECONDS = 30.0
+#: A cut transfer or one of these replies is tried again so often, after growing pauses or when Retry-After says.
+RETRIES, BACKOFF_SECONDS, PASSING_FAULTS = 4, 1.0, (408, 429, 500, 502, 503, 504)
 
 
 @contextmanager
@@ -60,22 +59,41 @@ def download_file(urls: Sequence[str], path: Path, algorithm: str, checksum: str
 def receive(url: str, token: str | None = None) -> bytes:
     """Return the content at an address. It stays in memory, so that a killed transfer leaves no file."""
     from tqdm import tqdm
+    from urllib3.exceptions import HTTPError, ProtocolError, ReadTimeoutError
 
+    requests = package("requests", "downloading")
     print(f"downloading {url}", file=sys.stderr, flush=True)
-    try:
-        request = Request(url, headers={"User-Agent": "aldsgd"})
-        if token:  # which must not follow a redirect to another host
-            request.add_unredirected_header("Authorization", f"Bearer {token}")
-        with (
-            urlopen(request, timeout=STALL_SECONDS) as response,
-            tqdm.wrapattr(response, "read", total=response.length, disable=None, leave=False) as counted,
-        ):
-            return b"".join(iter(partial(counted.read, 2**16), b""))
-    except (OSError, HTTPException, ValueError) as error:
-        if isinstance(error, HTTPError):
-            error.close()
-        cause = f"no data for {STALL_SECONDS:g} s" if isinstance(error, TimeoutError) else one_line(error)
-        raise ConfigError(f"{url} ({cause})") from None
+    passing = {"status_forcelist": PASSING_FAULTS, "backoff_factor": BACKOFF_SECONDS, "retry_after_max": 300}
+    # A silent or absent server is not asked again.
+    retry = requests.adapters.Retry(RETRIES, connect=False, read=False, other=0, raise_on_status=False, **passing)
+    headers = {
+        "User-Agent": "aldsgd",
+        "Accept-Encoding": "identity",
+        "Authorization": token and f"Bearer {token}" or None,
+    }
+    content, authorities = bytearray(), ssl.get_default_verify_paths().cafile or True
+    with requests.Session() as session, tqdm(unit="B", unit_scale=True, disable=None, leave=False) as bar:
+        for scheme in ("http://", "https://"):
+            session.mount(scheme, requests.adapters.HTTPAdapter(max_retries=retry))
+        for _ in range(RETRIES + 1):
+            try:
+                with session.get(url, headers=headers, stream=True, timeout=STALL_SECONDS, verify=authorities) as reply:
+                    if not reply.ok:
+                        raise OSError(f"HTTP error {reply.status_code}: {reply.reason}")
+                    if reply.status_code != 206:  # the server begins anew
+                        content.clear()
+                        bar.reset(reply.raw.length_remaining)
+                    for part in reply.iter_content(2**16):
+                        content += part
+                        bar.update(len(part))
+                return bytes(content)
+            except (OSError, HTTPError, ValueError) as error:
+                if isinstance(cause := error.args[0] if error.args else None, ReadTimeoutError):
+                    raise ConfigError(f"{url} (no data for {STALL_SECONDS:g} s)") from None
+                if not isinstance(cause, ProtocolError):
+                    raise ConfigError(f"{url} ({one_line(error)})") from None
+                headers["Range"] = f"bytes={len(content)}-"
+    raise ConfigError(f"{url} (the transfer was cut {RETRIES + 1} times)")
 
 
 def store(content: bytes, path: Path) -> None:

@@ -35,7 +35,8 @@ class Gpu:
         uuid: Empty if it is unknown.
         model: Such as "NVIDIA H200".
         load: The share of time in which it computes, in percent.
-        free_bytes: Infinite if it is unknown, and 0 if the GPU admits no further process.
+        free_bytes: Infinite if it is unknown, and 0 if the GPU has failed or admits no further process.
+        is_reported: Whether nvidia-smi gives its load and its memory.
     """
 
     name: str
@@ -45,13 +46,14 @@ class Gpu:
     load: float = 0.0
     free_bytes: float = math.inf
     is_idle: bool = True
+    is_reported: bool = False
 
 
 def ask_nvidia_smi(*options: str) -> str:
-    """Return what nvidia-smi prints, or "" if it is missing or fails."""
+    """Return what nvidia-smi prints, or "" if it is missing. If one card has failed, it still lists the others."""
     with suppress(OSError, subprocess.SubprocessError):  # without persistence mode, it needs seconds for each card
         command = ["nvidia-smi", *options]
-        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=30, check=True).stdout
+        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=30).stdout
     return ""
 
 
@@ -96,24 +98,22 @@ def reported_cards() -> list[Gpu]:
         # The load of a card without a process is that of nvidia-smi itself.
         is_empty = gpu_claims.is_ours(uuid) or (used < _CONTEXT_BYTES and total < math.inf)
         is_light = load < IDLE_LOAD and used < max(IDLE_SHARE * total, min(DESKTOP_BYTES, total / 2))
-        is_closed = mode == "Prohibited" or (mode.startswith("Exclusive") and not is_empty)
+        has_failed = re.search("error|err!|reset|lost", " ".join([*numbers, mode]), re.IGNORECASE) is not None
+        is_closed = has_failed or mode == "Prohibited" or (mode.startswith("Exclusive") and not is_empty)
         free = 0.0 if is_closed else total if is_empty else total - used
-        cards.append(Gpu(index, 0, uuid, model, load, free, is_idle=(is_empty or is_light) and not is_closed))
+        is_idle, is_reported = (is_empty or is_light) and not is_closed, all(map(str.isdecimal, numbers))
+        cards.append(Gpu(index, 0, uuid, model, load, free, is_idle, is_reported))
     return cards
 
 
-def number_gpus_by_bus(cards: list[Gpu]) -> bool:
-    """Make CUDA number the cards as nvidia-smi does, if it is safe to. Return whether the two agree.
+def number_gpus_by_bus() -> None:
+    """Make CUDA number the cards as nvidia-smi does, unless it may have started or somebody has chosen cards by number.
 
-    By default, CUDA puts the fastest of unequal cards first. It reads the order once, when it starts.
+    By default, CUDA puts the fastest of unequal cards first. It reads the order once, when torch first asks for a GPU.
     """
-    if os.environ.get(_ORDER) == _BY_BUS or len({card.model for card in cards}) < 2:
-        return True
-    has_started = (torch := sys.modules.get("torch")) and torch.cuda.is_initialized()
-    if has_started or VISIBLE in os.environ:  # the user's numbers would mean other cards
-        return False
-    os.environ[_ORDER] = _BY_BUS
-    return True
+    has_numbers = VISIBLE in os.environ or "WORLD_SIZE" in os.environ or any("cuda:" in word for word in sys.argv)
+    if not has_numbers and "torch" not in sys.modules:
+        os.environ.setdefault(_ORDER, _BY_BUS)
 
 
 def _worst_of_its_model(number: int, cards: list[Gpu]) -> Gpu:
@@ -134,7 +134,7 @@ def ranked_gpus(count: int | None = None) -> list[Gpu]:
     if not (names := allowed_gpus(machine_gpu_count() if count is None else count)):
         return []
     cards, gpus = reported_cards(), []
-    numbers_agree = number_gpus_by_bus(cards)
+    numbers_agree = os.environ.get(_ORDER) == _BY_BUS or len({card.model for card in cards}) < 2
     for position, name in enumerate(names):
         if name.isdecimal() and not numbers_agree:
             gpu = _worst_of_its_model(position, cards)
@@ -146,6 +146,7 @@ def ranked_gpus(count: int | None = None) -> list[Gpu]:
 
     def rank(gpu: Gpu) -> tuple:
         gigabytes = round(gpu.free_bytes / 2**30, 0)  # so that a few MiB do not change the order
-        return not gpu_claims.is_ours(gpu.uuid), not gpu.is_idle, 0.0 if gpu.is_idle else gpu.load, -gigabytes
+        load = 0.0 if gpu.is_idle else gpu.load
+        return not gpu_claims.is_ours(gpu.uuid), not gpu.is_idle, not gpu.is_reported, load, -gigabytes
 
     return sorted(gpus, key=rank)

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from enum import IntEnum
 
+from aldsgd.tables.setting import level_name
 from experiments.report.paper.full_size import AL_DSGD, BASELINE, CONTROL
-from experiments.report.paper.wording import level_of
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import study_named
@@ -54,7 +54,9 @@ def grid(
     lines: dict[str, Line] = {}
     for script in SCRIPTS:
         for trial, own_seeds in study_named(script).plan(preset, seeds=seeds, link=link):
-            label = f"{script}: {trial.label}, {trial.config.dataset}, {level_of(trial.config)}, {trial.comparison}"
+            label = (
+                f"{script}: {trial.label}, {trial.config.dataset}, {level_name(trial.config.graph)}, {trial.comparison}"
+            )
             for seed in own_seeds:
                 config = trial.config.but(seed=seed, precision=precision or trial.config.precision)
                 lines.setdefault(config.key, (stage_of(script, trial, seed), label, config))

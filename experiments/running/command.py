@@ -16,6 +16,7 @@ from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.support.garbage import skip_last_collection
 from aldsgd.support.terminal import survive_closed_terminal
+from aldsgd.support.visible_gpus import number_gpus_by_bus
 from aldsgd.tracking import opened_files
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
 from experiments.running.wrapping import wrapped
@@ -107,6 +108,7 @@ def command(main: Callable[[Session], object]) -> None:
     """
     session, errors = Session(), sys.stderr
     adopt_task()
+    number_gpus_by_bus()
     opened_files.begin_command()
     rank, size = os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1")
     if rank.isdecimal() and size.isdecimal() and 0 < int(rank) < int(size):

@@ -1,5 +1,6 @@
 """Say how long missing runs will take, and on which device, before they start. Importing this loads no torch."""
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -15,6 +16,8 @@ from experiments.running.placement import Job, place
 
 #: One CPU core and one GPU. Pages and captions use these, so that they are the same on every machine.
 ONE_CORE, ONE_GPU = Execution(threads=1, may_choose_gpu=True), Execution(device="cuda")
+#: The disk space of a run's log, and the host memory of CUDA's libraries, both generously.
+LOG_BYTES, CUDA_BYTES = 1e6, 3e9
 
 
 @dataclass(frozen=True)
@@ -145,6 +148,21 @@ def format_costs(stages: Mapping[str, Sequence[RunConfig]], execution: Execution
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(["", name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]) for name, *cells in rows]
     return "\n".join([f"{amount(len(jobs), 'run')} to train:", *lines, *notes])
+
+
+def describe_space(configs: Sequence[RunConfig], execution: Execution) -> str:
+    """Return a line with upper bounds on the disk space and the host memory of these runs, or "" without runs."""
+    if not (jobs := jobs_of(configs, execution)):
+        return ""
+    at_once = place(jobs, execution).common.jobs
+    states = [job.config.workers * job.workload.worker_bytes / estimate.PARAMETER_COPIES for job in jobs]
+    # Each run keeps its final state. One under way has two checkpoints, and writes a third.
+    disk = sum(states) + 3 * at_once * max(states) + LOG_BYTES * len(jobs)
+    memory = max(job.memory(execution) for job in jobs) + CUDA_BYTES
+    return (
+        f"\nBesides the data, they need up to {math.ceil(disk / 1e9)} GB of disk space, "
+        f"and {math.ceil(memory / 1e9)} GB of host memory per GPU or job."
+    )
 
 
 def _untimed(configs: Sequence[RunConfig], execution: Execution) -> list[str]:

@@ -47,7 +47,7 @@ def _usable_gpus(asked: str) -> tuple[list[Gpu], list[Gpu]]:
     """Return the GPUs of this process, and those that torch can use, the best first. Raises ConfigError if none."""
     from aldsgd.support.gpu_build import missing_kernels, working_gpu_count
 
-    gpus = ranked_gpus()  # which settles the order of the cards before CUDA starts
+    gpus = ranked_gpus()
     if (count := working_gpu_count(asked)) != len(gpus) and not (gpus := ranked_gpus(count)):
         raise ConfigError(
             f"{asked} cannot be used: this Slurm job has no GPUs; submit it with --gpus-per-node N, or name "

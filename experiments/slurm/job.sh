@@ -1,4 +1,4 @@
-# What both batch files do: add the job's options, run one attempt, and requeue the job if work is left.
+# What the batch files do: add the job's options, run one attempt, and requeue the job if work is left.
 #
 # The shell and Python communicate through the folder $ALDSGD_ATTEMPT (aldsgd/support/attempt.py). Signals and exit
 # codes are not enough: torchrun dies on SIGUSR1, and restarts every process that exits with another code than 0.

@@ -1,6 +1,7 @@
 """Downloads from a server on the loopback address that works, fails, stalls or shows a login page."""
 
 import hashlib
+import random
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -28,21 +29,36 @@ FIRST_FILES = {
 
 
 class Handler(BaseHTTPRequestHandler):
-    def begin(self, length):
-        self.send_response(200)
+    def begin(self, length, code=200):
+        self.send_response(code)
         self.send_header("Content-Length", length)
+        if code == 429:
+            self.send_header("Retry-After", 7)
         self.end_headers()
+
+    def fail_once(self, fault, content):
+        if fault == "cut":
+            self.begin(len(content))
+            self.wfile.write(content[: 2**17])
+        elif fault != "closed":
+            self.begin(0, fault)
 
     def do_GET(self):
         server, name = self.server, self.path.rpartition("/")[2]
         server.requests.append(self.path)
         content = b"<html>Please log in</html>" if server.fault == "login page" else server.files.get(name)
         server.tokens.append(self.headers["Authorization"])
-        if server.fault == "silent":
+        if server.passing:
+            self.fail_once(server.passing.pop(0), content)
+        elif server.fault == "ranges" and self.headers["Range"]:
+            server.ranges.append(start := int(self.headers["Range"].removeprefix("bytes=")[:-1]))
+            self.begin(len(content) - start, 206)
+            self.wfile.write(content[start:])
+        elif server.fault == "silent":
             server.closing.wait()
         elif server.fault == "redirect" and self.path != "/elsewhere":
             self.send_response(302)
-            self.send_header("Location", "/elsewhere")
+            self.send_header("Location", f"http://localhost:{server.server_port}/elsewhere")
             self.end_headers()
         elif server.fault in ("stall", "cut"):
             self.begin(10_000)
@@ -63,9 +79,10 @@ def server(monkeypatch):
     """Serve every address from which the project downloads."""
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.requests, server.files, server.fault, server.closing = [], {}, None, threading.Event()
-        server.tokens = []
+        server.tokens, server.passing, server.ranges = [], [], []
+        monkeypatch.setattr(downloads, "BACKOFF_SECONDS", 0)
         server.url = url = f"http://127.0.0.1:{server.server_port}"
-        for name, value in {"no_proxy": "127.0.0.1", "HF_ENDPOINT": url, "HF_HUB_OFFLINE": "1"}.items():
+        for name, value in {"no_proxy": "127.0.0.1,localhost", "HF_ENDPOINT": url, "HF_HUB_OFFLINE": "1"}.items():
             monkeypatch.setenv(name, value)
         for kind in (datasets.CIFAR10, datasets.CIFAR100):
             monkeypatch.setattr(kind, "url", f"{url}/{kind.filename}")
@@ -98,7 +115,7 @@ def test_a_failed_download_names_its_address_and_leaves_no_file(server, monkeypa
     monkeypatch.setattr(downloads, "STALL_SECONDS", 0.05 if fault == "stall" else 60)
     ended = call(download, "--dataset", name, "--data", tmp_path)
     error = ended.err.splitlines()[-1]
-    cause = {None: "503", "stall": "no data for 0.05 s"}.get(fault, "incomplete or another file")
+    cause = {None: "503", "stall": "no data for 0.05 s", "cut": "was cut 5 times"}.get(fault, "another file")
     assert ended.code == 2 and f"{server.url}/{FIRST_FILES[name]}" in error and cause in error
     assert f"put it into {tmp_path}" in error and not [path for path in tmp_path.rglob("*") if path.is_file()]
 
@@ -111,6 +128,18 @@ def test_a_stalled_hub_is_named_and_left_for_the_other_source(server, monkeypatc
     address = f"{server.url}/datasets/uoft-cs/cifar10/resolve/main/plain_text/train-00000-of-00001.parquet"
     with pytest.warns(UserWarning, match=address), pytest.raises(ConfigError, match="cifar-10-python.tar.gz"):
         load("cifar10", tmp_path, download=True)
+    assert len(server.requests) == 2
+
+
+@pytest.mark.parametrize("faults", [[429], [503], ["cut"], ["closed"], ["cut", 502, "closed", 503]], ids=str)
+@pytest.mark.parametrize("kind", ["ranges", None])
+def test_a_download_survives_passing_faults(server, monkeypatch, faults, kind):
+    server.files["file"] = content = random.Random(0).randbytes(300_000)
+    server.fault, server.passing, pauses = kind, list(faults), []
+    monkeypatch.setattr("urllib3.util.retry.time.sleep", pauses.append)
+    assert downloads.receive(f"{server.url}/file") == content
+    assert len(server.requests) == len(faults) + 1 and pauses == [7] * (429 in faults)
+    assert not (kind and "cut" in faults) or server.ranges == [2**17]
 
 
 def test_only_the_hub_gets_its_token(server, monkeypatch, tmp_path):
@@ -119,7 +148,7 @@ def test_only_the_hub_gets_its_token(server, monkeypatch, tmp_path):
     monkeypatch.setenv("HF_TOKEN", "made-up\n")
     with pytest.warns(UserWarning, match="503"), pytest.raises(ConfigError):
         load("cifar10", tmp_path, download=True)
-    assert server.tokens == ["Bearer made-up", None, None, None]
+    assert server.tokens[0] == "Bearer made-up" and set(server.tokens[1:]) == {None}
 
 
 def test_no_file_exists_during_a_transfer_that_a_kill_would_leave(server, monkeypatch, tmp_path):
@@ -128,7 +157,7 @@ def test_no_file_exists_during_a_transfer_that_a_kill_would_leave(server, monkey
     monkeypatch.delenv("HF_HUB_OFFLINE")
     with pytest.warns(UserWarning), pytest.raises(ConfigError):
         load("cifar10", tmp_path, download=True)
-    assert len(server.requests) == 2 and files == []
+    assert len(set(server.requests)) == 2 and files == []
 
 
 def test_the_command_fetches_each_dataset_once_and_goes_on_after_a_failure(server, fashion, monkeypatch, tmp_path):
@@ -145,7 +174,8 @@ def test_the_command_fetches_each_dataset_once_and_goes_on_after_a_failure(serve
 def test_jobs_that_start_together_download_once(server, fashion, tmp_path):
     with ThreadPoolExecutor(3) as jobs:
         found = list(jobs.map(lambda _: load("fashionmnist", tmp_path / "data", download=True), range(3)))
-    assert [len(data.train_targets) for data in found] == [50] * 3 and len(server.requests) == 2 * len(server.files)
+    assert [len(data.train_targets) for data in found] == [50] * 3
+    assert len([path for path in server.requests if "broken" not in path]) == len(server.files)
 
 
 def test_files_that_were_brought_by_hand_need_no_network(server, fashion, tmp_path):

@@ -91,6 +91,8 @@ def device_of(configs, folder, options=""):
         ([EMPTY, BUSY], "GPU-1a,GPU-0a", [1]),
         ([EMPTY, EMPTY], "", []),
         ([card("[N/A]", "[N/A]", total="[N/A]"), BUSY], None, [0]),
+        ([card("[N/A]", "[N/A]", total="[N/A]"), card(load="[N/A]"), card(900)], None, [2, 0, 1]),
+        ([card(0, "[GPU requires reset]"), card("[Unknown Error]", total="[Unknown Error]"), EMPTY], None, [2]),
     ],
 )
 def test_a_gpu_is_idle_by_its_load_and_its_memory(machine, monkeypatch, cards, visible, expected):
@@ -103,8 +105,8 @@ def test_a_gpu_is_idle_by_its_load_and_its_memory(machine, monkeypatch, cards, v
 @pytest.mark.parametrize(
     ("small", "variables", "expected", "order"),
     [
-        (SMALL, {}, [1, 0], "PCI_BUS_ID"),
-        (card(3000, total=4096, model="T400"), {ORDER: "FASTEST_FIRST"}, [1], "PCI_BUS_ID"),
+        (SMALL, {ORDER: "PCI_BUS_ID"}, [1, 0], "PCI_BUS_ID"),
+        (card(3000, total=4096, model="T400"), {ORDER: "PCI_BUS_ID"}, [1], "PCI_BUS_ID"),
         (card(3000, total=4096, model="T400"), {VISIBLE: "GPU-1a,GPU-0a"}, [0], None),
         (card(3000, total=4096, model="T400"), {VISIBLE: "1", ORDER: "PCI_BUS_ID"}, [0], "PCI_BUS_ID"),
         (card(3000, total=4096, model="T400"), {VISIBLE: "1"}, [], None),  # which CUDA may take for either card
@@ -116,6 +118,30 @@ def test_unequal_cards_have_the_numbers_that_torch_gives_them(machine, monkeypat
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     assert idle_gpus() == expected and os.environ.get(ORDER) == order
+
+
+def test_a_card_that_has_failed_comes_after_a_busy_one(machine):
+    machine[:] = card(0, "[GPU requires reset]"), BUSY
+    assert [gpu.number for gpu in ranked_gpus()] == [1, 0]
+
+
+def test_the_order_of_the_cards_never_changes_once_cuda_may_have_started(machine):
+    machine[:] = card(total=4096, model="T400"), card(900, model="A100")
+    visible_gpus.number_gpus_by_bus()
+    with as_torch_sees(["A100", "T400"]):
+        assert chosen(device="cuda").device == "cuda:0" and ORDER not in os.environ
+
+
+@pytest.mark.parametrize(
+    ("words", "variables", "order"),
+    [([], {}, "PCI_BUS_ID"), (["--device=cuda:1"], {}, "None"), ([], {VISIBLE: "1"}, "None")],
+)
+def test_a_command_fixes_the_order_of_the_cards_before_it_loads_torch(machine, words, variables, order):
+    program = f"import os, experiments.run\nexperiments.run.command(lambda _: print(os.environ.get({ORDER!r})))"
+    done = subprocess.run(
+        [sys.executable, "-c", program, *words], cwd=ROOT, env=os.environ | variables, capture_output=True, text=True
+    )
+    assert done.stdout.strip() == order, done.stderr
 
 
 def test_a_card_without_enough_memory_is_not_taken(machine, tmp_path):
@@ -157,7 +183,8 @@ def as_torch_sees(models):
 
 
 @pytest.mark.parametrize("options", [{"may_choose_gpu": True}, {"device": "cuda"}, {"gpus": 1}, {"gpus": "all"}])
-def test_the_chosen_card_can_run_the_job_if_any_can_and_is_idle_if_such_a_one_is(machine, options):
+def test_the_chosen_card_can_run_the_job_if_any_can_and_is_idle_if_such_a_one_is(machine, monkeypatch, options):
+    monkeypatch.setenv(ORDER, "PCI_BUS_ID")  # as a command does
     draw = Random(0)
     for _ in range(150):
         gpu_claims.release(UUIDS)

@@ -17,7 +17,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
-from experiments.study.catalogue import study_named
+from experiments.study.catalogue import load_log, study_named
 from experiments.study.lookup import find_runs
 from tests.helpers import warm
 from tests.helpers.calling import call
@@ -31,7 +31,9 @@ ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 ASKED = [re.match(r"[\w-]+", needed)[0] for needed in PROJECT["dependencies"]]
 MODULES = {"scikit-learn": "sklearn", "beautifulsoup4": "bs4", "markdown-it-py": "markdown_it"}
-MISSING = tuple(MODULES.get(name, name) for name in ASKED if name not in ("torch", "numpy", "filelock", "pillow"))
+MISSING = tuple(
+    MODULES.get(name, name) for name in ASKED if name not in ("torch", "numpy", "filelock", "pillow", "networkx")
+)
 
 
 def script(*arguments: str, missing=(), folder=ROOT) -> subprocess.CompletedProcess:
@@ -84,6 +86,16 @@ def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
     assert on_cifar100 and re.search(r"Stage 3 .* \d+ +[\d.]+ hours", done.stdout) and "NVIDIA H200" in done.stdout
 
 
+def test_the_list_gives_the_disk_space_and_the_host_memory(tmp_path):
+    listed = call(paper_grid, *"--list --dataset cifar100 --gpus 4 --results".split(), tmp_path).out
+    disk, memory = map(int, re.search(r"(\d+) GB of disk space, and (\d+) GB of host memory", listed).groups())
+    with torch.device("meta"):
+        state = 8 * sum(p.nbytes for p in models.build("wrn28_10_authors", 100, (3, 32, 32)).parameters()) / 1e9
+    assert disk == pytest.approx((35 + 4 * 3) * state, rel=0.03)
+    asked = re.search(r"--mem-per-gpu=(\d+)G", (ROOT / "experiments/slurm/paper.sbatch").read_text())[1]
+    assert 3 * state < memory <= int(asked)
+
+
 @pytest.mark.parametrize("words", ["--stages 10", "--dataset mnist", "--dataset cifar100 --stages 1", "--preset cpu"])
 def test_a_selection_without_runs_is_rejected(words):
     assert call(paper_grid, "--list", *words.split()).refused
@@ -97,8 +109,8 @@ def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained
     ended = call(paper_grid, "--stages", "3", "--results", tmp_path)
     assert ended.code == 0 and f"{len(lines)} runs, 0 missing" in ended.out, ended.err
     assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
-    found = [row.config for row in study_named("sparsity").load(tmp_path, "paper").rows if row.runs]
-    assert {config.method for config in found if config.graph == "paper:38.5"} >= {"dpsgd_released", "matcha", "aldsgd"}
+    log = load_log("sparsity", tmp_path, "paper")
+    assert log.loc[log.graph.str.startswith("paper:38.5"), "key"].nunique() >= 3
 
 
 def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tmp_path):

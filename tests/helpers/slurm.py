@@ -53,9 +53,9 @@ class Job:
     def log(self):
         return "".join(path.read_text() for path in Path().glob(f"*-{self.id}.*"))
 
-    def wait(self):
+    def wait(self, seconds=300):
         """Return the final state and the exit code."""
-        wait_until(lambda: self["JobState"] in ("COMPLETED", "FAILED", "CANCELLED", "TIMEOUT"), self.log)
+        wait_until(lambda: self["JobState"] in ("COMPLETED", "FAILED", "CANCELLED", "TIMEOUT"), self.log, seconds)
         return self["JobState"], int(self["ExitCode"].partition(":")[0])
 
 

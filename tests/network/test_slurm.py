@@ -11,6 +11,7 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from experiments import run
+from experiments.cli.paper_plan import SCRIPTS, grid
 from tests.helpers.calling import call
 from tests.helpers.slurm import ROOT, local_cluster, wait_until
 
@@ -122,6 +123,34 @@ def test_the_documented_job_array_ends_in_one_table(slurm):
     wait_until(Path("table.md").exists, lambda: [path.read_text() for path in Path().glob("*-*.*")])
     assert "(2 seeds)" in Path("table.md").read_text(encoding="utf-8")
     assert {each.config["seed"] for each in RunStore(Path("my_results").resolve()).runs()} == {3, 4}
+
+
+def test_the_documented_command_reruns_the_paper_on_all_gpus_of_a_node(slurm, monkeypatch):
+    printed = re.search(
+        r"^sbatch (.*paper\.sbatch [^#\n]*)", (ROOT / "docs/running.md").read_text(encoding="utf-8"), re.M
+    )
+    words = printed[1].replace("experiments/", f"{ROOT}/experiments/").split()
+    python, events = Path("python").resolve(), Path("events")
+    simulated = shlex.join([sys.executable, "-m", "tests.helpers.pretended_gpu"])
+    python.write_text(f"""#!/bin/sh
+        [ "$1" = -m ] || exec {shlex.quote(sys.executable)} "$@"
+        shift
+        [ -n "$SLURM_RESTART_COUNT" ] || export SIMULATED_PAUSE=1
+        SIMULATED_GPUS=4 SIMULATED_LOG={events} exec {simulated} "$@"
+    """)
+    python.chmod(0o755)
+    monkeypatch.setitem(slurm.environment, "PYTHON", str(python))
+    job = slurm.submit(*words, "--preset", "smoke", "--seeds", "0", "--checkpoint-every", "1")
+    wait_until(lambda: len(list(Path().glob("my_results/checkpoints/*/epoch-*/state.json"))) == 4, job.log, 900)
+    slurm.run("scancel", "--signal=USR1", job.id)
+    assert job.wait(1800) == ("COMPLETED", 0) and job["Restarts"] == "1", job.log()
+    assert job.log().count("resuming from") == 4
+    trained = [line.split()[1:] for line in events.read_text().splitlines() if line.startswith("run ")]
+    assert sorted(key for key, _ in trained) == sorted(config.key for *_, config in grid("smoke", seeds=[0]))
+    assert {gpu for _, gpu in trained} == set("0123")
+    for name in SCRIPTS:
+        suffixes = {path.suffix for path in Path("my_results").glob(f"*{name}*")}
+        assert Path(f"my_results/{name}.smoke.csv").is_file() and suffixes >= {".tex", ".pdf"}, job.log()
 
 
 @pytest.mark.parametrize("launcher, expected", [("", 1), ("srun --overlap --ntasks=2", 2)])
