@@ -20,10 +20,10 @@ from torch import Tensor
 from aldsgd.data import shakespeare
 from aldsgd.data.arrays import checked_arrays, columns_of
 from aldsgd.data.catalogue import DATASETS
-from aldsgd.data.origin import Origin, after
+from aldsgd.data.origin import Order, Origin, after
 from aldsgd.data.shards import Standardised
 from aldsgd.files.data_names import FILES, Asked, own_data
-from aldsgd.files.holdout import first_copies, held_out, turns
+from aldsgd.files.holdout import Groups, first_copies, held_out, turns
 from aldsgd.support.cache import cached_arrays
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_switches, whole
@@ -56,6 +56,7 @@ class Data:
         bits: The number of bits that the pixels of 16-bit images actually use.
         columns: The names of the features, if they came from a DataFrame.
         origin: For a public data set, where it was loaded from and how these samples were selected.
+        groups: For a table with identifiers, which training rows belong together.
     """
 
     name: str
@@ -74,6 +75,7 @@ class Data:
     bits: int = 16
     columns: tuple[str, ...] | None = None
     origin: Origin | None = field(default=None, compare=False)
+    groups: Groups | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         from aldsgd.data.summary import summary
@@ -139,18 +141,18 @@ class Data:
     def to(self, device) -> "Data":
         """The same data with every tensor on ``device``."""
         tensors = {key: value.to(device) for key, value in vars(self).items() if isinstance(value, Tensor)}
-        return replace(self, **tensors)
+        return _in_order(replace(self, **tensors), *map(self.recorded_order, PARTS))
 
     def recorded_order(self, part: str = "train") -> np.ndarray:
         """Return the indices of the "train" or the "test" samples in the order that the recorded runs had.
 
         Every distribution of CIFAR and Fashion-MNIST stores the samples in another order. Our splits, subsets and
-        evaluations follow this one, so that they are the same for all. For other data it is 0, 1, 2, ...
+        evaluations follow this one, so that they are the same for all. For other data, and for samples that you have
+        sorted or replaced, it is 0, 1, 2, ...
         """
         checked_choice("part", part, PARTS)
-        size, orders = len(getattr(self, f"{part}_targets")), self.origin and self.origin.orders
-        # The user may have replaced the samples by some of them.
-        return orders[PARTS.index(part)] if orders and len(orders[PARTS.index(part)]) == size else np.arange(size)
+        samples, order = _samples(self, part), self.origin and (self.origin.recorded or {}).get(part)
+        return order.indices if order and order.describes(*samples) else np.arange(len(samples[1]))
 
     def subset(self, train_limit: int | None = None, test_limit: int | None = None, seed: int | None = None) -> "Data":
         """Return at most this many training and test samples, spread evenly over the classes. None keeps all.
@@ -169,26 +171,27 @@ class Data:
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
             orders[part] = _order_among(orders[part], keep)
-        origin = after(self.origin, Data.subset, train_limit, test_limit, seed, orders=(*orders.values(),))
-        return replace(self, **chosen, origin=origin)
+        origin = after(self.origin, Data.subset, train_limit, test_limit, seed)
+        return _in_order(replace(self, **chosen, origin=origin), *orders.values())
 
     def held_out(self, count: int) -> "Data":
         """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
 
         Use it to tune hyperparameters without looking at the test set. The choice is fixed. In your own data, it keeps
         the proportions of the classes, and copies of its samples leave the training set too. In a built-in data set, it
-        is spread evenly over the classes. Raises ConfigError if either part would be empty.
+        is spread evenly over the classes. Rows with the same identifier stay together. Raises ConfigError if
+        either part would be empty.
         """
         held, unused = self.held_out_masks(count)
-        orders = tuple(_order_among(self.recorded_order(), mask) for mask in (~unused, held))
-        return replace(
+        rest = replace(
             self,
             train_inputs=self.train_inputs[~unused],
             train_targets=self.train_targets[~unused],
             test_inputs=self.train_inputs[held],
             test_targets=self.train_targets[held],
-            origin=after(self.origin, Data.held_out, count, orders=orders),
+            origin=after(self.origin, Data.held_out, count),
         )
+        return _in_order(rest, *(_order_among(self.recorded_order(), mask) for mask in (~unused, held)))
 
     def held_out_masks(self, count: int) -> tuple[Tensor, Tensor]:
         """Return the masks (N,) of the samples that ``held_out`` evaluates on, and of all that it takes out."""
@@ -199,13 +202,16 @@ class Data:
             )
         is_built_in = self.origin is not None or self.name == "digits"
         held = unused = self._choose("train", count, proportional=not is_built_in)
-        if self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
+        if self.groups is not None:
+            masks = self.groups.held_out(self.train_inputs.cpu().float().numpy(), count)
+            held, unused = (torch.from_numpy(mask).to(labels.device) for mask in masks)
+        elif self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
             inputs = self.train_inputs.cpu()
             inputs = inputs.float() if inputs.dtype == torch.bfloat16 else inputs  # which NumPy lacks
             original = torch.from_numpy(first_copies(inputs.numpy())).to(held.device)
             unused = torch.isin(original, original[held])
         if unused.all():
-            raise ConfigError(f"all training samples are copies of the {count} that are held out; hold out fewer")
+            raise ConfigError(f"all training samples belong with the {count} that are held out; hold out fewer")
         return held, unused
 
     def _choose(self, part: str, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
@@ -220,6 +226,18 @@ class Data:
         return torch.from_numpy(chosen).to(targets.device)
 
 
+def _samples(data: Data, part: str) -> tuple[Tensor, Tensor]:
+    return getattr(data, f"{part}_inputs"), getattr(data, f"{part}_targets")
+
+
+def _in_order(data: Data, *orders: np.ndarray) -> Data:
+    """Return a public data set with the recorded orders of its training and test samples. Other data has none."""
+    if data.origin is None:
+        return data
+    recorded = {part: Order(order, *_samples(data, part)) for part, order in zip(PARTS, orders, strict=False)}
+    return replace(data, origin=replace(data.origin, recorded=recorded))
+
+
 def _order_among(order: np.ndarray, keep: Tensor) -> np.ndarray:
     """Return what an order of all samples becomes when only those of the mask ``keep`` remain."""
     mask = keep.cpu().numpy()
@@ -229,10 +247,10 @@ def _order_among(order: np.ndarray, keep: Tensor) -> np.ndarray:
 def with_tests_in_recorded_order(data: Data) -> Data:
     """Return the data with its test samples moved into their recorded order."""
     order = data.recorded_order("test")
-    if data.origin is None or np.array_equal(order, unchanged := np.arange(len(order))):
+    if data.origin is None or np.array_equal(order, np.arange(len(order))):
         return data
-    origin = replace(data.origin, orders=(data.recorded_order(), unchanged))
-    return replace(data, test_inputs=data.test_inputs[order], test_targets=data.test_targets[order], origin=origin)
+    moved = replace(data, test_inputs=data.test_inputs[order], test_targets=data.test_targets[order])
+    return _in_order(moved, data.recorded_order())
 
 
 def load(
@@ -325,8 +343,8 @@ def load(
     arrays = [array for split in copy.splits for array in (split.images, split.labels)]
     data = Data.from_arrays(*arrays, source.classes, source.mean, source.std, name)
     content = fingerprint(copy.splits, copy.orders)
-    origin = Origin(name, str(root), content, reordered=content != fingerprint(files.splits), orders=copy.orders)
-    return replace(data, class_names=copy.class_names, origin=origin)
+    origin = Origin(name, str(root), content, reordered=content != fingerprint(files.splits))
+    return _in_order(replace(data, class_names=copy.class_names, origin=origin), *(copy.orders or ()))
 
 
 def in_file_order(data: Data) -> Data | None:

@@ -126,6 +126,12 @@ def shards_of(data, n: int, settings, names: Sequence[str] = ()) -> list[np.ndar
     return [order[shard] for shard in shards]
 
 
+def divide(data, n: int, settings, names: Sequence[str] = ()) -> tuple[list[np.ndarray], int]:
+    """Return the shards of a run, and the steps of its epochs. A partition may leave samples unused."""
+    shards = shards_of(data, n, settings, names)
+    return shards, steps_per_epoch(sum(map(len, shards)), n, settings.batch)
+
+
 def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, np.ndarray]:
     """Each value of a table's column -> its samples, in the order of the workers that have them: those who are called
     so, or in the order of the values where workers are only numbered. Raises ConfigError where there are not as many

@@ -154,7 +154,7 @@ def column_of(cells: pd.Series, spelt: Spelling, place: str) -> tuple[Column, np
     if not np.nanmax(np.abs(values)) < 1e150:  # whose squares are none
         raise ConfigError(f"column {brief(name)} of {place} has numbers that are not finite: leave these cells empty")
     steps = np.diff(values) == 1 if read.kind == "number" and whole(values) and len(values) > 1 else np.zeros(1)
-    # Ids of sites or patients come again; one that counts up tells nothing but how the table was sorted.
+    # An id that counts up tells nothing but how the table was sorted.
     counted = ID.fullmatch(name) and steps.mean() > 0.5 and (np.diff(values) > 0).all()
     # pandas saves the places of rows also after they were drawn or sorted. A scale, such as 0, 5, 10, has equal steps.
     is_index = name.startswith("Unnamed: ") and read.kind == "number" and whole(values) and not gaps.any()

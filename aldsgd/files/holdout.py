@@ -1,5 +1,7 @@
 """The automatic split into a training and a test set."""
 
+from dataclasses import dataclass
+
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
@@ -8,12 +10,13 @@ from aldsgd.support.streams import FIXED_SEED, rng
 TEST_SHARE = 0.2
 
 
-def held_out(classes: np.ndarray, place: str = "", samples: np.ndarray | None = None) -> np.ndarray:
+def held_out(classes: np.ndarray, place: str = "", original: np.ndarray | None = None) -> np.ndarray:
     """Return which samples (N,) are the test set: a fixed fifth of each class, and at least one of a class of two.
 
-    Identical ``samples`` count as one, so that they stay on one side. Raises ConfigError if no class has two samples.
+    ``original`` (N,) is the first sample of the group of each, as from ``first_copies``. A group counts as one sample,
+    so that it stays on one side. Raises ConfigError if no class has two samples.
     """
-    original = np.arange(len(classes)) if samples is None else first_copies(samples)
+    original = np.arange(len(classes)) if original is None else original
     distinct = original == np.arange(len(classes))
     _, own, counts = np.unique(classes[distinct], return_inverse=True, return_counts=True)
     wanted = np.maximum((TEST_SHARE * counts).round(), counts > 1)
@@ -25,6 +28,34 @@ def held_out(classes: np.ndarray, place: str = "", samples: np.ndarray | None = 
             "give two or more"
         )
     return test[original]
+
+
+@dataclass(frozen=True, eq=False)
+class Groups:
+    """The group (N,) of each training row of a table, and a hash (N,) by which the row is known after it was moved."""
+
+    numbers: np.ndarray
+    hashes: np.ndarray
+
+    @classmethod
+    def of(cls, numbers: np.ndarray, rows: np.ndarray) -> "Groups":
+        import pandas as pd
+
+        return cls(
+            numbers, pd.util.hash_pandas_object(pd.DataFrame(rows.reshape(len(rows), -1)), index=False).to_numpy()
+        )
+
+    def held_out(self, rows: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+        """Return the masks (N,) of ``count`` rows that fill as few random groups as they can, and of all their rows."""
+        numbers, hashes = self.numbers, Groups.of(self.numbers, rows).hashes
+        if np.isin(hashes, self.hashes).all() and not np.array_equal(hashes, self.hashes):
+            order = self.hashes.argsort(kind="stable")
+            numbers = numbers[order[np.searchsorted(self.hashes[order], hashes)]]
+        elif len(rows) != len(numbers):
+            raise ConfigError("these rows were both selected and changed, so their identifiers are lost; edit the file")
+        turn = rng("fixed choice", FIXED_SEED).permutation(numbers.max() + 1)[numbers]
+        held = turn.argsort(kind="stable").argsort() < count
+        return held, turn <= turn[held].max()
 
 
 def first_copies(samples: np.ndarray) -> np.ndarray:

@@ -7,7 +7,7 @@ import numpy as np
 
 from aldsgd.files.data_names import Asked, table_parts
 from aldsgd.files.encodings import content_of, text_of
-from aldsgd.files.holdout import held_out
+from aldsgd.files.holdout import first_copies, held_out
 from aldsgd.files.idx import from_idx, idx_files
 from aldsgd.files.images import own_folder
 from aldsgd.support.errors import ConfigError, brief
@@ -30,8 +30,7 @@ def read(name: str, task: str | None, side: int | None, asked: Asked, table: "Ta
     if kind == "table":
         from aldsgd.files.tables import read_table  # which loads pandas
 
-        arrays, table, classes = read_table(*table_parts(path), task, asked, table, few)
-        return arrays, {"table": table, "class_names": classes, "notes": table.notes}
+        return read_table(*table_parts(path), task, asked, table, few)
     return _text(path) if kind == "text" else _folder(path, side, few)
 
 
@@ -87,5 +86,5 @@ def _folder(name: str, side: int | None, few: bool) -> Read:
     if len(arrays) == 4:
         return arrays, known
     inputs, targets = arrays
-    test = held_out(targets, name, inputs)
+    test = held_out(targets, name, first_copies(inputs))
     return [inputs[~test], targets[~test], inputs[test], targets[test]], known

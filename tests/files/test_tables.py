@@ -377,12 +377,11 @@ def test_ids_are_known_by_their_names(name, an_id, tmp_path):
     assert data.shape == (2,) and ("by its name an id" in told(data)) == an_id
 
 
-@pytest.mark.parametrize(("number", "kept"), [(lambda k: k + 1, False), (lambda k: 500 + k + k // 9, False),
-                                              (lambda k: k % 4, True)])  # fmt: skip
-def test_an_id_that_counts_the_rows_is_no_input(number, kept, tmp_path):
-    """Also where some were deleted; one of sites comes again."""
+@pytest.mark.parametrize("number", [lambda k: k + 1, lambda k: 500 + k + k // 9])
+def test_an_id_that_counts_the_rows_is_no_input(number, tmp_path):
+    """Also where some were deleted."""
     data = read(tmp_path, {"id": [str(number(k)) for k in range(60)], "x": X, "y": YES})
-    assert data.shape == (1 + kept,) and ("id left out (the numbers of the rows)" in told(data)) != kept
+    assert data.shape == (1,) and "id left out (the numbers of the rows)" in told(data)
 
 
 def test_a_model_that_learned_an_id_still_gets_it():

@@ -2,6 +2,7 @@
 
 import json
 import pickle
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -81,6 +82,29 @@ def outcome(data, folder, **settings):
 def test_named_splits_give_the_same_run_from_shuffled_files(shuffled, tmp_path, choose, settings):
     _, recorded, data = shuffled
     assert outcome(choose(data), tmp_path / "a", **settings) == outcome(choose(recorded), tmp_path / "b", **settings)
+
+
+@pytest.mark.parametrize("how", ["assigned", "in place", "replaced"])
+def test_sorted_samples_are_cut_in_their_new_order(shuffled, how):
+    data = shuffled[2].subset(40)
+    order = data.train_targets.argsort(stable=True)
+    inputs, targets = data.train_inputs[order], data.train_targets[order]
+    if how == "assigned":
+        data.train_inputs, data.train_targets = inputs, targets
+    elif how == "in place":
+        data.train_inputs[:], data.train_targets[:] = inputs, targets
+    else:
+        data = replace(data, train_inputs=inputs, train_targets=targets // 2)
+    for each in (data, data.to("cpu"), data.subset(20), data.held_out(10)):
+        shards = shards_of(each, 5, Settings(split="contiguous"))
+        assert np.concatenate(shards).tolist() == [*range(len(each.train_targets))]
+
+
+def test_new_labels_or_transformed_images_keep_the_recorded_order(shuffled):
+    data = shuffled[2]
+    changed = replace(data, train_targets=data.train_targets % 2), replace(data, train_inputs=data.train_inputs / 255)
+    for each in (*changed, pickle.loads(pickle.dumps(data))):
+        assert each.recorded_order().tolist() == data.recorded_order().tolist() != sorted(data.recorded_order())
 
 
 def test_indices_name_the_samples_of_the_files(shuffled):
