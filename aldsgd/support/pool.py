@@ -4,10 +4,12 @@ import contextlib
 import multiprocessing
 import os
 import signal
+import sys
 import threading
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from multiprocessing.connection import wait
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 
 from aldsgd.tracking import source
@@ -31,6 +33,16 @@ def avoid_tqdm_semaphore() -> None:
         from tqdm import tqdm
 
         tqdm.set_lock(threading.RLock())
+
+
+def end_with_parent() -> None:
+    """Let this process end at once with its parent. One that writes checkpoints watches its connection instead."""
+
+    def wait_and_end() -> None:
+        wait([multiprocessing.parent_process().sentinel])  # type: ignore[union-attr]
+        os._exit(1)
+
+    threading.Thread(target=wait_and_end, daemon=True).start()
 
 
 @contextlib.contextmanager
@@ -63,10 +75,12 @@ class Pool:
     """``jobs`` processes that run ``work(connection, *arguments)``.
 
     A process receives a task and answers with the tuple (seconds, error or None). Anything else that it sends before
-    is a note on its progress. Receiving None tells it to end, also in the middle of a task.
+    is a note on its progress. Receiving None tells it to end, also in the middle of a task. With
+    ``imports_main``, it first imports the main script, which must therefore start nothing when it is imported.
     """
 
-    def __init__(self, jobs: int, work: Callable, *arguments):
+    def __init__(self, jobs: int, work: Callable, *arguments, imports_main: bool = True):
+        self._main = sys.modules["__main__"] if imports_main else ModuleType("__main__")
         self.context, self.work, self.arguments = multiprocessing.get_context("spawn"), work, arguments
         self._source_files: list[Path] = []
         self._environments: list[Mapping[str, str]] = []
@@ -94,7 +108,11 @@ class Pool:
         process = self.context.Process(target=self.work, args=(theirs, *self.arguments), daemon=True)
         with ignoring_ctrl_c(), _with_variables(self._environments[place]), source.passed_on() as file:
             self._source_files += [file] if file else []
-            process.start()
+            main, sys.modules["__main__"] = sys.modules["__main__"], self._main
+            try:
+                process.start()
+            finally:
+                sys.modules["__main__"] = main
         theirs.close()
         return ours, process
 

@@ -6,14 +6,15 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from types import CodeType
+from types import CodeType, FunctionType
 from typing import Any
 
 from aldsgd.tracking import source
+from aldsgd.tracking.environment import conceal, variables_read
 from aldsgd.tracking.opened_files import command_number
 from aldsgd.tracking.syntax import parse
-from aldsgd.tracking.used_variables import used_by
-from aldsgd.tracking.values import conceal, constants_read, variables_read
+from aldsgd.tracking.used_variables import nested_code, used_by, variables_of
+from aldsgd.tracking.values import Values
 
 
 class LoadedValues:
@@ -31,15 +32,23 @@ class LoadedValues:
             for statement in self.trees[str(module.__file__)].body:
                 match statement:
                     case ast.Assign(targets=[ast.Name(id=variable)], value=ast.Constant(value=value)):
-                        self.first_constants[f"{name}.{variable}"] = repr(value)
+                        self.first_constants[f"{name}.{variable}"] = Values(value).given
 
     def _constants(self) -> dict[str, Any]:
         """Describe the constants that the code itself assigns only once."""
         nodes = (node for tree in self.trees.values() for node in ast.walk(tree))
         targets = (node for node in nodes if isinstance(getattr(node, "ctx", None), ast.Store))
         counts = Counter(getattr(node, "id", None) or getattr(node, "attr", None) for node in targets)
-        constants = constants_read(used_by(*source.loaded_modules(self.trees).values()))
-        return {name: text for name, text in constants.items() if counts[name.rpartition(".")[2]] == 1}
+        modules = [module for name, module in source.loaded_modules(self.trees).items() if name != "__main__"]
+        used = used_by(*modules)
+        functions = (each.__code__ for each in used.code if isinstance(each, FunctionType))
+        mentioned = {name for function in functions for code in nested_code(function) for name in code.co_names}
+        return {
+            f"{owner.__name__}.{name}": Values(value).given
+            for owner in (*used.names, *(each for each in used.code if isinstance(each, type)))
+            for name, value in variables_of(owner).items()
+            if counts[name] == 1 and name in mentioned
+        }
 
     def stale_modules(self) -> list[str]:
         """Return the modules that a new command must import again, because one of their variables has changed."""

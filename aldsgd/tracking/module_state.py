@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from aldsgd.tracking import source
-from aldsgd.tracking.used_variables import Used, used_in_run
+from aldsgd.tracking.used_variables import Used, used_in_run, variables_of
 
 #: A larger container or array is taken for data, and is not copied.
 MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000
@@ -28,18 +28,13 @@ def watch(files: Iterable[object]) -> None:
     _watched.update(map(str, files))
 
 
-def _named(owner: object) -> dict[str, Any]:
-    """Return the variables of a module, class or object, without those that Python keeps there."""
-    return {name: value for name, value in vars(owner).items() if not name.startswith(("__", "_abc_"))}
-
-
 def variables() -> dict[str, Any]:
     """Return the variables of the watched modules and of their classes, by names such as "my_rule.SMOOTHED"."""
     found: dict[str, Any] = {}
     for module_name, module in source.loaded_modules(_watched).items():
-        for name, value in _named(module).items():
+        for name, value in variables_of(module).items():
             if isinstance(value, type) and value.__module__ == module_name:
-                found |= {f"{module_name}.{name}.{inner}": held for inner, held in _named(value).items()}
+                found |= {f"{module_name}.{name}.{inner}": held for inner, held in variables_of(value).items()}
             elif not isinstance(value, ModuleType) and not is_large(value):
                 found[f"{module_name}.{name}"] = value
     return found
@@ -48,11 +43,11 @@ def variables() -> dict[str, Any]:
 def is_large(value: Any) -> bool:
     if isinstance(value, _CONTAINERS):
         return len(value) > MAX_ITEMS
-    is_array = isinstance(value, np.ndarray) or _is_torch(value, "Tensor")
+    is_array = isinstance(value, np.ndarray) or is_torch(value, "Tensor")
     return is_array and bool(np.prod(value.shape) > MAX_NUMBERS)
 
 
-def _is_torch(value: object, kind: str) -> bool:
+def is_torch(value: object, kind: str) -> bool:
     return "torch" in sys.modules and isinstance(value, getattr(sys.modules["torch"], kind))
 
 
@@ -64,7 +59,7 @@ def _refill(container: Any, contents: Any) -> None:
 def _rebind(owner: object, values: dict[str, Any], names: Collection[str] | None) -> None:
     """Give some variables, or all, their former values, and delete those that had none."""
     present = vars(owner)
-    for name in _named(owner).keys() - values.keys():
+    for name in variables_of(owner).keys() - values.keys():
         is_new = names is None or name in names
         if is_new and not isinstance(present[name], ModuleType):  # a package keeps its newly imported modules
             delattr(owner, name)
@@ -106,7 +101,7 @@ class Snapshot:
         self.whole = modules.keys()
         self.undo: list[Callable[[], object]] = []
         waiting: list[Any] = [*used.code]
-        for module, names in (used.names | dict.fromkeys(modules.values())).items():
+        for module, names in (*used.names.items(), *dict.fromkeys(modules.values()).items()):
             waiting += self._keep_variables(module, names)
         seen: dict[int, Any] = {}
         while waiting:
@@ -120,7 +115,7 @@ class Snapshot:
             undo()
 
     def _keep_variables(self, owner: object, names: Collection[str] | None = None) -> Iterable[Any]:
-        values = {name: value for name, value in _named(owner).items() if names is None or name in names}
+        values = {name: value for name, value in variables_of(owner).items() if names is None or name in names}
         for name, value in values.items():
             if type(value).__module__ in ("itertools", "builtins") and isinstance(value, Iterator):
                 values[name] = _rewindable(value)
@@ -161,13 +156,13 @@ class Snapshot:
     def _keep_numbers(self, value: Any) -> None:
         if type(value) is np.ndarray and value.flags.writeable:
             self.undo.append(partial(np.copyto, value, value.copy()))
-        elif _is_torch(value, "Tensor"):
+        elif is_torch(value, "Tensor"):
             self.undo.append(partial(_restore_tensor, value, value._version, value.detach().clone()))
         elif type(value) is random.Random:
             self.undo.append(partial(value.setstate, value.getstate()))
         elif isinstance(value, np.random.Generator):
             self.undo.append(partial(setattr, value.bit_generator, "state", value.bit_generator.state))
-        elif isinstance(value, np.random.RandomState) or _is_torch(value, "Generator"):
+        elif isinstance(value, np.random.RandomState) or is_torch(value, "Generator"):
             self.undo.append(partial(value.set_state, value.get_state()))
 
 

@@ -1,14 +1,18 @@
 """Note which files a user's code reads, through Python's audit event for opening a file."""
 
+import hashlib
 import os
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, lru_cache
 from importlib.util import source_from_cache
+from itertools import takewhile
 from pathlib import Path
 from traceback import walk_stack
+from types import CodeType
 from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from aldsgd.tracking import source
 
@@ -89,6 +93,50 @@ def stamp(path: str) -> tuple[int, int] | None:
     return None
 
 
+def hash_of_file(path: str) -> str:
+    return _hash_of_bytes(os.path.abspath(path), stamp(path)) if os.path.isfile(path) else "absent"
+
+
+@lru_cache(maxsize=1024)
+def _hash_of_bytes(path: str, _stamp: object) -> str:
+    with suppress(OSError), open(path, "rb") as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()[:16]
+    return "unreadable"
+
+
+class Inputs:
+    """The files that some functions open from now on, until ``close``.
+
+    Attributes:
+        read: The hash of each file that they have read, as it was then.
+        written: The files that they have written without reading them first, such as logs.
+    """
+
+    def __init__(self, codes: Iterable[CodeType]) -> None:
+        self.codes, self.read, self.written = set[CodeType](), dict[str, str](), set[str]()
+        self.listen(codes)
+
+    def listen(self, codes: Iterable[CodeType]) -> None:
+        self.codes.update(codes)
+        if self.codes:
+            _install_hook()
+            _listeners.add(self)
+
+    def note(self, path: str, is_written: bool) -> None:
+        if path in self.read or path in self.written:
+            return
+        if is_written:
+            self.written.add(path)
+        else:
+            self.read[path] = hash_of_file(path)
+
+    def close(self) -> None:
+        _listeners.discard(self)
+
+
+_listeners: WeakSet[Inputs] = WeakSet()
+
+
 def reads_of(source_files: Iterable[Path]) -> list[Read]:
     """Return what the code of some source files has opened or tried to open."""
     return [read for file in source_files for read in _reads.get(str(file), {}).values()]
@@ -100,21 +148,30 @@ def is_output(path: str) -> bool:
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if event != "open" or isinstance(arguments[0], int):
+    if event != "open" or isinstance(arguments[0], int) or sys._getframe(1).f_globals is globals():
         return
     given, flags = os.fsdecode(arguments[0]), arguments[2]
     with suppress(OSError, ValueError):  # the working directory may be gone; an error here would fail the open
         path = os.path.abspath(source_from_cache(given) if given.endswith(".pyc") else given)
         if source.is_installed(path) or path.startswith(_SYSTEM_FOLDERS) or "__pycache__" in path:
             return
-        for reader, at_import in _readers(is_module=path.endswith(".py")).items():
-            if flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT):
+        is_written, callers = bool(flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT)), _callers()
+        for listener in [each for each in _listeners if each.codes & callers]:
+            listener.note(path, is_written)
+        for reader, at_import in _readers(is_module=path.endswith(".py")).items() if _watched or _edited_files else ():
+            if is_written:
                 _written.add(path)
             reads = _reads.setdefault(reader, {})
             if path not in reads or reads[path].command != command_number():
                 reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, command_number())
             for paths in _recordings:
                 paths.add(path)
+
+
+def _callers() -> set[CodeType]:
+    """Return the functions on the call stack, unless the file is read for an import or for a traceback."""
+    codes = (frame.f_code for frame, _ in walk_stack(sys._getframe(2)))
+    return {*takewhile(lambda code: code.co_name not in ("_find_and_load", "updatecache"), codes)}
 
 
 def _readers(*, is_module: bool) -> dict[str, bool]:

@@ -3,7 +3,7 @@
 Python reads a file when it is first imported, and a new process reads all files again. A command therefore *freezes*
 its source: it reads this project's files at once, and the user's when they are first used, and from then on imports
 from these copies. The processes that it starts inherit the copies. A program that only imports the library is never
-frozen.
+frozen, but keeps each of this project's files as it has imported it.
 """
 
 import marshal
@@ -193,3 +193,23 @@ class _CopyFinder:
             with suppress(OSError):
                 kept(origin)
         return spec
+
+
+class _ImportWitness:
+    """Finds nothing, but keeps each file of this project that a program imports or reloads."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> None:
+        spec = PathFinder.find_spec(name, path, target) if name.startswith("aldsgd.") and not is_frozen() else None
+        if spec and spec.origin and kept(spec.origin) and _is_edited(file := os.path.abspath(spec.origin)):
+            del _copies[file]
+            kept(file)
+            if certified := sys.modules.get("aldsgd.tracking.certified"):
+                certified.edits.cache_clear()
+
+
+for _name, _module in list(sys.modules.items()):
+    if _name.startswith("aldsgd.") and (_file := getattr(_module, "__file__", None)):
+        with suppress(OSError):
+            kept(_file)
+sys.meta_path.insert(0, _ImportWitness)

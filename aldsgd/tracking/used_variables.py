@@ -1,40 +1,41 @@
-"""Find the user's code that an object may run, and the variables that this code names, by following its bytecode.
+"""Walk from some objects to all that the user's code in them can reach, by following its bytecode.
 
-A program that calls the library keeps its own results beside these, often in the same module, and they must stay.
+A program that calls the library keeps its own results beside these, often in the same module, and they are not reached.
 """
 
 import dis
-import inspect
 import sys
+from collections import deque
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import cache, cached_property, partial
 from types import CodeType, FunctionType, MethodType, ModuleType
-from typing import Any, NamedTuple
+from typing import Any
 
 from aldsgd.tracking import source
 from aldsgd.tracking.certified import edited_paths
 
-
-class Used(NamedTuple):
-    """What some objects use of the user's code.
-
-    Attributes:
-        code: The functions and classes that they may call.
-        names: The variables that these name in each module.
-        bound: The names and values in closures, defaults and partial arguments, and the objects given to a method.
-    """
-
-    code: list[FunctionType | type]
-    names: dict[ModuleType, set[str]]
-    bound: list[tuple[str, Any]]
+#: The values that hold no others.
+ATOMS = (type(None), bool, int, float, complex, str, bytes)
+#: A value's own description, and the values inside it. Those with a name have a string as their key.
+Parts = tuple[object, dict[Any, Any]]
 
 
 def is_users_module(name: str) -> bool:
-    """Return whether a loaded module is the user's, or an edited one of this project. A notebook has no file."""
+    """Return whether a module is the user's, or an edited one of this project.
+
+    The module of code that another process has sent is not loaded.
+    """
     module = sys.modules.get(name)
     file = vars(module).get("__file__") if type(module) is ModuleType else None
-    return source.is_users_file(file) or file in edited_paths() if isinstance(file, str) else name == "__main__"
+    if name == "__main__":
+        return file not in source.project_files().values()
+    if isinstance(file, str):
+        return source.is_users_file(file) or file in edited_paths()
+    return name.partition(".")[0] not in sys.modules
+
+
+def is_users_function(value: object) -> bool:
+    return isinstance(value, FunctionType) and is_users_module(str(value.__globals__.get("__name__")))
 
 
 def nested_code(code: CodeType) -> Iterator[CodeType]:
@@ -45,82 +46,131 @@ def nested_code(code: CodeType) -> Iterator[CodeType]:
 
 
 @cache
-def _named_in(code: CodeType) -> tuple[set[str], list[str]]:
-    """Return the global variables that a function names, and the modules that it imports."""
-    instructions = [each for inner in nested_code(code) for each in dis.get_instructions(inner)]
-    variables = {each.argval for each in instructions if each.opname.endswith("_GLOBAL")}
-    return variables, [each.argval for each in instructions if each.opname == "IMPORT_NAME"]
+def instructions(code: CodeType) -> list[dis.Instruction]:
+    return [
+        each for inner in nested_code(code) for each in dis.get_instructions(inner) if each.opname != "EXTENDED_ARG"
+    ]
 
 
-def _bound_to(function: Any) -> Iterator[tuple[str, Any]]:
-    with suppress(TypeError, ValueError):  # a cell is still empty, or the arguments do not fit the function
-        if isinstance(function, partial):
-            yield from inspect.signature(function.func).bind_partial(*function.args).arguments.items()
-            yield from function.keywords.items()
-            return
-        if function.__name__ != "__init__":  # a record has the arguments of a method, and the structure of a model
-            parameters = inspect.signature(function).parameters.values()
-            yield from ((each.name, each.default) for each in parameters if each.default is not each.empty)
-        cells = zip(function.__code__.co_freevars, function.__closure__ or (), strict=True)
-        yield from ((name, cell.cell_contents) for name, cell in cells)
+def operands(code: CodeType, *operations: str) -> list[str]:
+    """Return the names with which a function uses some operations, such as "STORE_ATTR"."""
+    return sorted({each.argval for each in instructions(code) if each.opname in operations})
 
 
-def _is_settings_object(name: object, value: object) -> bool:
-    """Return whether an argument is an object whose attributes no record shows, such as a namespace or a schedule."""
-    is_known = type(value) is dict or hasattr(value, "__name__") or hasattr(value, "made_with")
-    return isinstance(name, str) and not is_known
+def variables_of(owner: object) -> dict[str, Any]:
+    """Return the variables of a module, class or object, without those that Python keeps there."""
+    return {name: value for name, value in vars(owner).items() if not name.startswith(("__", "_abc_"))}
+
+
+class Globals:
+    """The global variables of a function as attributes. They need not be those of a loaded module."""
+
+    __name__ = ""
+
+    def __init__(self, variables: dict[str, Any]) -> None:
+        self.__dict__ = variables
+
+
+class Used:
+    """What some objects use of the user's code.
+
+    Attributes:
+        code: The functions and classes that they may call.
+        names: The variables that these name in each module.
+    """
+
+    def __init__(self) -> None:
+        self.code: list[FunctionType | type] = []
+        self.names: dict[Globals, set[str]] = {}
+        self._globals: dict[int, Globals] = {}
+        self._paths: dict[int, tuple[str, object]] = {}  # it keeps each value, so that no other gets its id
+
+    def walk(self, path: str, root: object) -> None:
+        """Visit each value below ``root`` once, on the shortest path to it."""
+        waiting = deque([(path, root)])
+        while waiting:
+            path, value = waiting.popleft()
+            if id(value) in self._paths:
+                self.note(path, ("as", self._paths[id(value)][0]))
+                continue
+            if type(value) not in (*ATOMS, tuple, frozenset):  # whether equal ones are one object is chance
+                self._paths[id(value)] = path, value
+            description, parts = self.split(path, value)
+            self.note(path, description)
+            waiting += ((f"{path}/{name!r}", part) for name, part in parts.items())
+
+    def note(self, path: str, description: object) -> None:
+        """Take the description of one value. Only a subclass has a use for it."""
+
+    def split(self, path: str, value: Any) -> Parts:
+        """Describe a value, and return those inside it."""
+        if type(value) in ATOMS:
+            return value, {}
+        if isinstance(value, ModuleType):
+            if is_users_module(value.__name__):
+                return "module", self._read(vars(value), sorted(variables_of(value)))
+            return value.__name__, {}
+        if is_users_function(value):
+            return self._split_function(value)
+        if isinstance(value, type) and is_users_module(value.__module__):
+            self.code.append(value)
+            special = {
+                name: each for name, each in vars(value).items() if isinstance(each, FunctionType | staticmethod)
+            }
+            members = {name: each for name, each in special.items() if "annotate" not in name} | variables_of(value)
+            return value.__name__, {0: value.__bases__, **dict(sorted(members.items()))}
+        if isinstance(value, staticmethod | classmethod | property | cached_property | MethodType):
+            names = "__func__", "__self__", "func", "fget", "fset"
+            return type(value).__name__, {i: getattr(value, name, None) for i, name in enumerate(names)}
+        if type(value) is partial:
+            return "partial", {0: value.func, **_numbered(value.args), **value.keywords}
+        return self.split_object(path, value)
+
+    def split_object(self, path: str, value: Any) -> Parts:
+        """Split a value that is not code. Only a short container, a wrapper or a method's arguments can hold code."""
+        if isinstance(value, dict | list | tuple):
+            return None, dict(enumerate(value.values() if isinstance(value, dict) else value)) if len(
+                value
+            ) < 100 else {}
+        attributes = {} if isinstance(value, type) else getattr(value, "__dict__", {})
+        return None, dict(enumerate([type(value), attributes.get("__wrapped__"), attributes.get("made_with")]))
+
+    def _split_function(self, function: FunctionType) -> Parts:
+        self.code.append(function)
+        names = operands(function.__code__, "LOAD_GLOBAL", "LOAD_NAME", "STORE_GLOBAL")
+        if {"globals", "eval"} & {*names}:
+            names = sorted(variables_of(Globals(function.__globals__)))
+        parts = [bound_to(function), self._read(function.__globals__, names), vars(function), self.imported(function)]
+        return function.__code__, {name: each for part in parts for name, each in part.items()}
+
+    def imported(self, function: FunctionType) -> dict[str, Any]:
+        """Return the modules that a function imports when it is called, if they are loaded."""
+        return {f"import {name}": sys.modules.get(name) for name in operands(function.__code__, "IMPORT_NAME")}
+
+    def _read(self, variables: dict[str, Any], names: list[str]) -> dict[str, Any]:
+        owner = self._globals.setdefault(id(variables), Globals(variables))
+        self.names.setdefault(owner, set()).update(names)
+        return {f"global {name}": variables[name] for name in names if name in variables and name[:2] != "__"}
+
+
+def _numbered(values: tuple[Any, ...]) -> dict[str, Any]:
+    return {f"argument {i}": value for i, value in enumerate(values)}
+
+
+def bound_to(function: FunctionType) -> dict[str, Any]:
+    """Return the defaults of a function, and the variables of its closure that have a value."""
+    found = _numbered(function.__defaults__ or ()) | (function.__kwdefaults__ or {})
+    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+        if cell != type(cell)():
+            found[name] = cell.cell_contents
+    return found
 
 
 def used_by(*objects: object) -> Used:
-    """Follow objects, their classes and a method's arguments through the names in their functions, in a fixed order."""
-    used, seen, waiting = Used([], {}, []), dict[int, Any](), list[Any](objects)
-
-    def note(module: ModuleType, names: set[str]) -> list[Any]:
-        used.names.setdefault(module, set()).update(names)
-        return [vars(module)[name] for name in sorted(names) if name in vars(module)]
-
-    def note_bound(function: Any) -> list[Any]:
-        used.bound.extend(bound := list(_bound_to(function)))
-        return [value for _, value in bound]
-
-    while waiting:
-        if id(value := waiting.pop()) in seen:
-            continue
-        seen[id(value)] = value
-        if isinstance(value, ModuleType):
-            if value.__name__ != "__main__" and is_users_module(value.__name__):
-                waiting += note(value, {name for name in vars(value) if not name.startswith("__")})
-        elif isinstance(value, FunctionType):
-            waiting.append(vars(value).get("__wrapped__"))
-            if is_users_module(home := str(value.__globals__.get("__name__"))):
-                variables, imports = _named_in(value.__code__)
-                used.code.append(value)
-                waiting += [*note(sys.modules[home], variables), *map(sys.modules.get, imports), *note_bound(value)]
-        elif isinstance(value, type):
-            if is_users_module(value.__module__):
-                used.code.append(value)
-                waiting += [*vars(value).values(), *value.__bases__]
-        elif isinstance(value, staticmethod | classmethod | MethodType):
-            waiting.append(value.__func__)
-        elif isinstance(value, property):
-            waiting.append(value.fget)
-        elif isinstance(value, cached_property):
-            waiting.append(value.func)
-        elif isinstance(value, partial):
-            waiting.append(value.func)
-            if is_users_module(getattr(value.func, "__module__", "")):
-                waiting += note_bound(value)
-        elif isinstance(value, dict | list | tuple):
-            entries = (value.items() if isinstance(value, dict) else enumerate(value)) if len(value) < 100 else ()
-            inside: list[Any] = [pair for pair in entries if hasattr(pair[1], "__dict__") or type(pair[1]) is dict]
-            used.bound.extend(pair for pair in inside if _is_settings_object(*pair))
-            waiting += [each for _, each in inside]
-        else:
-            attributes = getattr(value, "__dict__", {})  # a cached function is an object that wraps it
-            waiting += [type(value), attributes.get("__wrapped__"), attributes.get("made_with")]
+    (used := Used()).walk("", objects)
     return used
 
 
 def used_in_run(method: object) -> Used:
     """Return what a method uses, and what the edited files of this project use."""
-    return used_by(method, *source.loaded_modules(edited_paths()).values()) if method is not None else used_by()
+    return used_by(method, *source.loaded_modules(edited_paths()).values()) if method is not None else Used()

@@ -1,141 +1,294 @@
-"""Find the environment variables and the constants that the user's code reads. None is ever stored in clear."""
+"""Describe all that some objects can reach, so that equal descriptions give equal runs.
 
+The user's functions, classes and modules count by their bytecode and values, since the source of a notebook's class may
+be gone. Those of a library count by name. Our own objects count by their arguments, and not by what they derive from
+them, so that a new release describes them alike. Any other object counts by what ``pickle`` would store.
+"""
+
+import copyreg
 import hashlib
+import inspect
+import io
+import marshal
 import os
 import re
-from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Set
+import sys
+import threading
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from enum import Enum
-from functools import partial
-from numbers import Number
-from pathlib import Path
-from types import CodeType, FunctionType, ModuleType
+from dataclasses import fields, is_dataclass
+from itertools import pairwise
+from types import CodeType, FunctionType, MappingProxyType
 from typing import Any
 
-from aldsgd.support.as_python import ours, plain
+import numpy as np
+
+from aldsgd.support.as_python import digest, ours
+from aldsgd.support.errors import one_line
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import METHOD_FILES, edited_paths
-from aldsgd.tracking.module_state import is_large
-from aldsgd.tracking.used_variables import Used, is_users_module, nested_code, used_by
-
-#: These variables say where a run is trained. They differ between its processes, and when it resumes in another job.
-_OF_HOST = re.compile(
-    r"(LOCAL_|GROUP_|NODE_)?(RANK|WORLD_SIZE)|MASTER_(ADDR|PORT)|(TORCHELASTIC|SLURM|PBS|OMPI|PMIX?)_(?!ARRAY)\w+"
-    r"|\w+_(VISIBLE_DEVICES|NUM_THREADS)|ALDSGD_(DATA|CACHE)|HOME|HOSTNAME|USER|(PYTHON)?PATH|PWD|TMPDIR|TERM|DISPLAY|_"
+from aldsgd.tracking.environment import variables_read
+from aldsgd.tracking.imports import folders_with
+from aldsgd.tracking.module_state import is_torch
+from aldsgd.tracking.opened_files import hash_of_file
+from aldsgd.tracking.used_variables import (
+    ATOMS,
+    Parts,
+    Used,
+    bound_to,
+    instructions,
+    is_users_function,
+    is_users_module,
+    operands,
 )
-#: Code that uses one of these may compute the name of a variable.
-_READERS = {"environ", "environb", "getenv", "getenvb", "expandvars", "BaseSettings"}
-#: The seeds of one configuration differ in constants with such a name.
-_OF_SEED = re.compile("seed|(?<!per_)device(?!s)", re.IGNORECASE)
-#: The variables that a run of this process has changed. They are logs, caches or counters, and no constants.
-_changing: set[str] = set()
+
+#: The description of a value that names a device. A run is the same on every device.
+DEVICE = "a device"
+_LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
+_LOCKS = (type(threading.Lock()), type(threading.RLock()))
+#: A path of this length belongs to an object that makes up new parts without end.
+_LONGEST_PATH = 10_000
 
 
-def conceal(values: object) -> str:
-    """Return a hash, or "" for no values. It is slow on purpose, since one of the values may be a password."""
-    return hashlib.pbkdf2_hmac("sha256", repr(values).encode(), b"aldsgd", 100_000).hex()[:16] if values else ""
+class Values(Used):
+    """The description of each value that some objects can reach, by the path on which it is reached.
 
-
-def _strings_and_names(codes: Iterable[CodeType]) -> tuple[set[str], set[str]]:
-    inner = [each for code in codes for each in nested_code(code)]
-    constants = [value for code in inner for value in code.co_consts]
-    constants += [part for value in constants if isinstance(value, tuple | frozenset) for part in value]
-    texts = {os.fsdecode(value) for value in constants if isinstance(value, str | bytes)}
-    return texts, {name for code in inner for name in code.co_names}
-
-
-def variables_read(codes: Iterable[CodeType], constants: Iterable[str] = ()) -> dict[str, str]:
-    """Return the environment variables whose names the strings of some code spell, whole or word by word.
-
-    Unlike watching the code, this also finds a variable that is read late in a run, or through a library.
+    Attributes:
+        given: The descriptions of code, constants, arguments and environment variables.
+        derived: Those of the attributes that the user's code has given to a method, which may follow from its seed.
+        sizes: The length of each container that is no record of named values.
+        files: The file that a string names, and its hash. Compiled libraries open files without telling Python.
+        unknown: Why a value cannot be described.
+        patches: The user's replacements for attributes of a library's classes, as (class, name, value).
+        is_built_in: Whether they reach only our own objects, and numbers and text.
     """
-    strings, names = _strings_and_names(codes)
-    strings = {text for text in (*strings, *constants) if " " not in text}
-    parts = strings if names & _READERS else ()
-    words = {word for text in parts for word in re.findall("[A-Z]+", text.upper())}
-    prefixes = tuple(text for text in parts if re.fullmatch(r"[A-Z]\w*_", text))
 
-    def is_spelled(name: str) -> bool:
-        return name in strings or name.startswith(prefixes) or set() < {*re.findall("[A-Z]+", name.upper())} <= words
+    def __init__(self, root: object) -> None:
+        super().__init__()
+        self.given: dict[str, str] = {}
+        self.derived: dict[str, str] = {}
+        self.sizes: dict[str, int] = {}
+        self.files: dict[str, tuple[str, str]] = {}
+        self.unknown: dict[str, str] = {}
+        self.patches: list[tuple[type, str, Any]] = []
+        self.is_built_in = True
+        self._found, self._strings, self._methods = self.given, set[str](), list[tuple[str, Any]]()
+        self.walk("", root)
+        self._found = self.derived
+        for path, method in self._methods:
+            self.walk(f"{path}/attributes", self._users_attributes(method))
+        self.given |= {
+            f"/environment/{name!r}": text for name, text in variables_read(self.codes, self._strings).items()
+        }
+        self.is_built_in &= not self.code
 
-    return {name: os.environ[name] for name in sorted(os.environ) if is_spelled(name) and not _OF_HOST.fullmatch(name)}
+    @property
+    def codes(self) -> list[CodeType]:
+        return [each.__code__ for each in self.code if isinstance(each, FunctionType)]
+
+    def note(self, path: str, description: object) -> None:
+        if isinstance(description, CodeType):
+            self._found[path] = _describe_code(description)
+        elif description is not ...:
+            self._found[path] = repr(description)
+
+    def has(self, value: object) -> bool:
+        return id(value) in self._paths
+
+    def split(self, path: str, value: Any) -> Parts:
+        try:
+            if len(path) > _LONGEST_PATH:
+                raise RecursionError("its parts have no end")
+            if is_torch(value, "device") or type(value) is str and re.fullmatch(r"cpu|cuda(:\d+)?", value):
+                self._found[path] = DEVICE
+                return ..., {}
+            if isinstance(value, np.integer):  # it may be a seed
+                return int(value), {}
+            if type(value) is str or isinstance(value, os.PathLike):
+                self._note_text(path, os.fsdecode(value))
+            description, parts = super().split(path, value)
+        except Exception as error:  # it may be any object
+            self.unknown[path] = f"{_last_name(path)} ({type(value).__name__}: {one_line(error)})"
+            return "unknown", {}
+        if isinstance(description, CodeType):
+            for i, text in enumerate(_constants(description)):
+                if type(text) is str:
+                    self._note_text(f"{path}/{i}", text)
+            logs = _only_appended_to(description)
+            parts = {
+                name: each for name, each in parts.items() if type(each) is not list or name.split()[-1] not in logs
+            }
+        return description, parts
+
+    def _note_text(self, path: str, text: str) -> None:
+        self._strings.add(text)
+        if len(text) < 4096 and os.path.isfile(file := os.path.expanduser(text)):
+            self.files[path] = os.path.abspath(file), hash_of_file(file)
+
+    def imported(self, function: FunctionType) -> dict[str, Any]:
+        """Import the user's modules that a function imports when it is called, so that it is the same afterwards."""
+        found = {}
+        for name, members, level in _imports(function.__code__):
+            if level or any(source.is_users_file(place / "x.py") for place in folders_with(name.partition(".")[0])):
+                with suppress(ImportError):
+                    module = __import__(name, function.__globals__, None, members, level)
+                    found[f"import {name}"] = module
+        return found
+
+    def split_object(self, path: str, value: Any) -> Parts:
+        kind = type(value)
+        if kind in (list, tuple, dict, MappingProxyType):
+            return self._split_container(path, value)
+        if kind in (set, frozenset):
+            self.sizes[path] = len(value)
+            return ..., dict(enumerate(sorted(value, key=_order)))
+        if isinstance(value, type):
+            members = ((base, *each) for base in value.__mro__ for each in vars(base).items())
+            patches = [each for each in members if is_users_function(getattr(each[2], "__func__", each[2]))]
+            self.patches += patches
+            self.is_built_in &= ours(value)
+            return _name_of(value), {name: member for _, name, member in reversed(patches)}
+        if isinstance(value, FunctionType) or hasattr(kind, "cache_info"):
+            return self._split_library_function(value)
+        if isinstance(value, np.ndarray | np.generic) and not value.dtype.hasobject or is_torch(value, "Tensor"):
+            return _describe_array(value), {}
+        if hasattr(kind, "finish_construction"):  # a method
+            self._methods.append((path, value))
+            return ..., {0: kind, **_arguments(value)}
+        if ours(kind) and is_dataclass(kind):
+            own = ((each, getattr(value, each.name)) for each in fields(kind))
+            changed = {each.name: part for each, part in own if not _is_default(part, each.default)}
+            return kind.__name__, {(name,): part for name, part in changed.items() if name != "origin"}
+        if (
+            value is os.environ
+            or kind in _LOCKS
+            or isinstance(value, io.IOBase)
+            and (value.closed or not value.readable())
+        ):
+            return ..., {}  # a lock or a log file holds no value, and the environment counts by its variables
+        return self._split_as_pickle(path, value)
+
+    def _split_container(self, path: str, value: Any) -> Parts:
+        """An empty container has no description, like one that is left out as a log."""
+        is_record = isinstance(value, Mapping) and all(type(key) is str for key in value)
+        if not is_record:
+            self.sizes[path] = len(value)
+        if len(value) > 100:
+            with suppress(ValueError):  # it holds more than numbers and text
+                return digest(marshal.dumps(value, 2)), {}  # later versions write which values are one object
+        if is_record:
+            return ..., dict(value)
+        parts = dict(enumerate(value.items() if isinstance(value, Mapping) else value))
+        return type(value).__name__ if value else ..., parts
+
+    def _split_library_function(self, function: Any) -> Parts:
+        """A decorator of a library, or of ours, may hold a function of the user's."""
+        module, parts = function.__module__ or "", {0: getattr(function, "__wrapped__", None)}
+        code = getattr(function, "__globals__", {"__name__": "aldsgd"})["__name__"].partition(".")[0]
+        self.is_built_in &= code == "aldsgd"
+        is_made = "<" in function.__qualname__ or is_users_module(module)
+        if is_made and not (code == "aldsgd" and parts[0]):
+            return _name_of(function), parts | {(name,): each for name, each in bound_to(function).items()}
+        return _name_of(function), parts if is_made else {}
+
+    def _split_as_pickle(self, path: str, value: Any) -> Parts:
+        self.is_built_in &= ours(type(value))
+        if isinstance(value, Iterator):
+            raise TypeError("its position is hidden")
+        reduce = copyreg.dispatch_table.get(type(value))
+        if isinstance(reduced := reduce(value) if reduce else value.__reduce_ex__(4), str):
+            return reduced, {}
+        make, arguments, state, items, pairs, *_ = *reduced, None, None, None
+        parts: dict[Any, Any] = {0: make, 1: arguments, 2: list(items or ()), 3: dict(pairs or ())}
+        if type(state) is not dict or type(value).__module__.startswith("torch"):
+            return ..., parts | {4: list(state.items()) if type(state) is dict else state}
+        return ..., parts | {name if type(name) is str else repr(name): part for name, part in state.items()}
+
+    def _users_attributes(self, method: Any) -> dict[str, Any]:
+        """Return the attributes of a method, except those that only our own classes assign."""
+        classes = filter(ours, type(method).__mro__)
+        functions = (inspect.unwrap(each) for kind in classes for each in vars(kind).values() if callable(each))
+        of_ours = {name for each in functions if hasattr(each, "__code__") for name in each.__code__.co_names}
+        of_ours -= {name for code in self.codes for name in operands(code, "STORE_ATTR")}
+        of_ours |= {"seed", "run_seed", "made_with", "own_arguments", "base_arguments"}
+        found = {name: value for name, value in vars(method).items() if name not in of_ours}
+        base = next(filter(ours, type(method).__mro__))
+        return found | {"base": _changed(base, vars(method).get("base_arguments", {}) | {"seed": None})}
 
 
-def _describe(name: str, value: Any, mentioned: Collection[str], depth: int = 5) -> Any:
-    """Return a value as text, or None if it is no setting. Of an object, only the attributes that code names count."""
-    if not depth or name.startswith("__") or _OF_SEED.search(name) or isinstance(value, ModuleType) or is_large(value):
-        return None
-    if isinstance(value, Number | str | bytes | range | Enum | Path) or type(value).__name__ == "dtype":
-        return repr(value)
-    with suppress(Exception):  # it may be any object
-        if callable(value) and hasattr(value, "__name__"):  # as in ACTIVATION = torch.tanh
-            return value.__name__ if value.__name__ != name else None
-        if hasattr(value, "ndim"):
-            return repr(plain(value))
-        if isinstance(value, Mapping):
-            keys = [key for key in value if key in mentioned] or list(value)
-            parts = [(str(key), value[key]) for key in keys]
-        elif isinstance(value, partial) and not is_users_module(getattr(value.func, "__module__", "")):
-            parts = [*(("", part) for part in (value.func, *value.args)), *value.keywords.items()]
-        elif isinstance(value, list | tuple | Set):
-            parts = [("", part) for part in (sorted(value, key=repr) if isinstance(value, Set) else value)]
-        else:
-            attributes = () if ours(type(value)) else getattr(value, "__slots__", None) or vars(value)
-            parts = [(attribute, getattr(value, attribute)) for attribute in attributes if attribute in mentioned]
-        described = [(key, _describe(key, part, mentioned, depth - 1)) for key, part in parts]
-        return [pair for pair in described if pair[1]]
-    return None
+def _arguments(method: Any) -> dict[str, Any]:
+    """Return the arguments of a method. Our constructors leave out the defaults, and a seed that is the run's."""
+    arguments = vars(method).get("made_with", {})
+    if not ours(next(kind for kind in type(method).__mro__ if "__init__" in vars(kind))):
+        return dict(arguments)
+    return _changed(type(method), arguments | ({"seed": None} if "run_seed" in vars(method) else {}))
 
 
-def _bytecode(used: Used) -> list[CodeType]:
-    return [each.__code__ for each in used.code if isinstance(each, FunctionType)]
+def _changed(kind: type, arguments: Mapping[str, Any]) -> dict[str, Any]:
+    defaults = {name: each.default for name, each in inspect.signature(kind.__init__).parameters.items()}  # type: ignore[misc]
+    return {name: value for name, value in arguments.items() if not _is_default(value, defaults.get(name))}
 
 
-def constants_read(used: Used, further: Iterable[tuple[str, Any]] = ()) -> dict[str, Any]:
-    """Describe the constants that some code reads from modules, classes and closures, by names such as "lazy.K"."""
-    mentioned = set.union(*_strings_and_names(_bytecode(used)))
-    owners: dict[Any, Iterable[str]] = {each: vars(each) for each in used.code if isinstance(each, type)}
-    named = [
-        (owner.__name__, name, vars(owner).get(name))
-        for owner, names in (owners | used.names).items()
-        for name in sorted(mentioned.intersection(names))
+def _is_default(value: object, default: object) -> bool:
+    return value is default or type(value) in ATOMS and type(value) is type(default) and value == default
+
+
+def _order(value: object) -> str:
+    return repr(value if type(value) in ATOMS else Values(value).given)
+
+
+def _name_of(value: Any) -> object:
+    """Name a library's class or function. Another installed package may be the user's, so its file counts too."""
+    module = str(value.__module__)
+    if (package := module.partition(".")[0]) == "aldsgd":
+        return value.__name__
+    is_stable = package in ("torch", "numpy", *sys.stdlib_module_names) or is_users_module(module)
+    file = None if is_stable else getattr(sys.modules.get(module), "__file__", None)
+    return package if is_stable else module, value.__qualname__, file and hash_of_file(file)
+
+
+def _constants(code: CodeType) -> Iterator[Any]:
+    waiting = [*code.co_consts]
+    while waiting:
+        yield (value := waiting.pop())
+        waiting += value.co_consts if isinstance(value, CodeType) else value if type(value) is tuple else ()
+
+
+def _imports(code: CodeType) -> Iterator[tuple[str, Any, int]]:
+    """Yield the module, the imported names and the level of each import statement in a function."""
+    steps = instructions(code)
+    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+        if step.opname == "IMPORT_NAME":
+            yield step.argval, members.argval, level.argval
+
+
+def _only_appended_to(code: CodeType) -> set[str]:
+    """Return the variables that a function uses only to append to them. A constructor does so before the run."""
+    uses = [(each.argval, after.argval) for each, after in pairwise(instructions(code)) if each.opname in _LOADS]
+    is_dynamic = {"globals", "eval"} & {name for name, _ in uses}
+    return set() if is_dynamic else {name for name, _ in uses} - {name for name, use in uses if use != "append"}
+
+
+def _last_name(path: str) -> str:
+    return str([*re.findall(r"'(?:global )?([^'/]+)'", path)[-1:], "an argument"][0])
+
+
+def _describe_code(code: CodeType) -> str:
+    """Hash bytecode without its file and its line numbers."""
+    constants = [
+        _describe_code(each)
+        if isinstance(each, CodeType)
+        else sorted(map(repr, each))
+        if type(each) is frozenset
+        else each
+        for each in code.co_consts
     ]
-    counts = Counter[str]()  # two closures may have the same variable
-    for name, value in (*used.bound, *further):
-        counts[name] += 1
-        named.append((str(counts[name]), name, value))
-    return {f"{owner}.{name}": text for owner, name, value in named if (text := _describe(name, value, mentioned))}
+    arguments = code.co_argcount, code.co_kwonlyargcount, code.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS)
+    names = code.co_names, code.co_varnames, code.co_freevars
+    return f"code {digest(repr([code.co_code, code.co_exceptiontable, constants, names, arguments]))}"
 
 
-class RunConstants:
-    """The constants and environment variables that a run from Python reads, as they are when it is created.
-
-    A program may change them for its next run before it saves this one.
-    """
-
-    def __init__(self, method: object, *objects: object) -> None:
-        self.objects = method, *filter(callable, objects), *source.loaded_modules(edited_paths(METHOD_FILES)).values()
-        self._read()
-
-    def _read(self) -> None:
-        self.used = used_by(*self.objects)
-        constants = constants_read(self.used)
-        self.variables = variables_read(_bytecode(self.used), re.findall(r"\w+", repr([*constants.values()])))
-        # The constructor may have copied a value that is gone by now. What it derives from a seed must not count.
-        is_seeded = "seed" in vars(method := self.objects[0]).get("made_with", {})
-        name = f"{type(method).__name__}.method"  # so that a counter of one class does not affect another
-        self.attributes = [] if is_seeded or not (constants or self.variables) else [(name, method)]
-        self.first = constants_read(self.used, self.attributes)
-
-    def drop_changed(self) -> None:
-        """Stop counting the variables that the run has changed, and add those of modules that it has imported."""
-        now = constants_read(self.used, self.attributes)
-        _changing.update(name for name in self.first.keys() | now.keys() if self.first.get(name) != now.get(name))
-        if used_by(*self.objects).names.keys() - self.used.names.keys():
-            self._read()
-
-    def hash(self) -> str:
-        """Return a hash that does not depend on the names of the modules, or "" if the run reads nothing."""
-        constants = [(name.rpartition(".")[2], text) for name, text in self.first.items() if name not in _changing]
-        return conceal([*constants, *self.variables.items()])
+def _describe_array(array: Any) -> object:
+    described = str(array.dtype), tuple(array.shape), getattr(array, "requires_grad", False)
+    if is_torch(array, "Tensor"):
+        array = array.detach().cpu().to_dense().contiguous().reshape(-1).view(sys.modules["torch"].uint8).numpy()
+    return *described, hashlib.sha256(np.ascontiguousarray(array).reshape(-1).view(np.uint8)).hexdigest()

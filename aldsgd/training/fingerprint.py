@@ -1,118 +1,138 @@
-"""Hashes of the model, loss, method and other code of a run from Python, which no field can name.
-
-They are part of the run's key, so none may depend on the seed or on the machine.
-"""
+"""Know a run from Python by all that its method, model, loss and settings can reach, which no field can name."""
 
 import inspect
-import math
-import textwrap
-import warnings
-from contextlib import suppress
-from copy import deepcopy
-from types import FunctionType
+import uuid
+from collections.abc import Mapping
 from typing import Any
 
-import torch
-from torch import Tensor, nn
-
-from aldsgd.data.datasets import Data
-from aldsgd.data.tasks import Loss, Task, task_of
 from aldsgd.method.algorithm import Algorithm, nested
-from aldsgd.support.as_python import digest, plain
+from aldsgd.support.as_python import digest
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edits, file_of
-from aldsgd.tracking.syntax import syntax_hash
-from aldsgd.tracking.used_variables import used_by
-from aldsgd.training.gradients import batch_of
-from aldsgd.training.resuming.identity import ADDRESS
-from aldsgd.training.samples import Samples
+from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edited_paths, edits, file_of
+from aldsgd.tracking.environment import conceal
+from aldsgd.tracking.opened_files import Inputs
+from aldsgd.tracking.values import DEVICE, Values
 from aldsgd.training.settings import Settings
-from aldsgd.workers.optimizer import LocalRule
-from aldsgd.workers.virtual_workers import Workers, drawing
+
+#: The hash of some code -> the paths of its logs. A later run may leave one as it is, as it does with a full cache.
+_logs: dict[str, set[str]] = {}
 
 
-def fingerprint_of(
-    method: Algorithm,
-    settings: Settings,
-    samples: Samples,
-    workers: Workers,
-    local: LocalRule,
-    constants: str,
-    *,
-    with_model: bool,
-    with_split: bool,
-) -> dict[str, str]:
-    """Return a hash for each part of a run that is not built in, such as "model" or "loss".
+class Reach:
+    """What one part of a run can reach, and the files that its code reads until ``finish``.
 
-    ``constants`` is the hash of the constants that the user's code reads.
+    It is described at once, since a program may change it for the next run before it saves this one.
+
+    Attributes:
+        given: The description of its code, constants and inputs, by their paths.
+        derived: What follows from these and from a seed among them: a method's attributes, and what it is seen to do.
+        files: The hash of each file that it names or has read.
+        unknown: What cannot be described. Such a part equals no other.
     """
-    data, task, found = samples.data, samples.task, dict[str, Any]()
-    if with_model:
-        model = workers.modules[0]
-        shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
-        # A model with forgotten values holds numbers of this seed that are no weights.
-        outputs = [] if workers.forgotten else _outputs_of_fixed_weights(model, data)
-        found["model"] = ADDRESS.sub("", repr(model)), shapes, outputs
-    if (loss := _loss_of_pattern(task.loss, data, task)) != _loss_of_pattern(task_of(data).loss, data, task):
-        found["loss"] = loss
-    if code := _code_of(method, data.name):
-        found["method"] = code
-    if constants:
-        found["constants"] = constants
-    if callable(settings.optimizer):
-        optimizer = local.own[0].optimizer
-        groups = [{**group, "params": None, "foreach": None, "fused": None} for group in optimizer.param_groups]
-        # Options that are switched off are left out, since each version of torch adds some.
-        options = [sorted((name, known) for name in group if (known := plain(group[name]))) for group in groups]
-        found["optimizer"] = type(optimizer).__name__, options
-    if callable(settings.schedule):
-        found["schedule"] = plain(local.rehearse(settings.epochs * samples.steps))
-    if with_split and not isinstance(settings.split, str):
-        found["split"] = samples.recorded_shards()
-    return {part: digest(repr(value)) for part, value in found.items()}
+
+    def __init__(self, *objects: object) -> None:
+        self.objects, self._token = objects, uuid.uuid4().hex
+        self._first = self._started = Values(objects)
+        self._inputs = Inputs(self._first.codes)
+        self._describe(set())
+
+    @property
+    def is_built_in(self) -> bool:
+        return self._first.is_built_in and self._started.is_built_in
+
+    def start(self) -> None:
+        """Describe it again when training starts. The program may have changed it since the model was built."""
+        self._started = Values(self.objects)
+        self._inputs.listen(self._started.codes)
+
+    def finish(self, *, changes_are_logs: bool = False, behaviour: object = None) -> "Reach":
+        """Leave out the logs, which are the containers that have grown.
+
+        Args:
+            changes_are_logs: Whether it is known that nothing which the run has changed affects the next run.
+            behaviour: Numbers that show what the part does, and so what it has read unnoticed.
+        """
+        self._inputs.close()
+        first, last = self._first, Values(self.objects)
+        before, after = (each.given | each.derived for each in (self._started, last))
+        logs = _logs.setdefault(
+            digest(repr(sorted(text for text in before.values() if text.startswith("code ")))), set()
+        )
+        logs |= {path for path, size in last.sizes.items() if size > first.sizes.get(path, size)}
+        changes_are_logs &= all(size <= last.sizes.get(path, 0) for path, size in first.sizes.items())  # no queue
+        logs |= {path for path in after if path not in before or changes_are_logs and after[path] != before[path]}
+        self._describe(logs)
+        if DEVICE not in self.given.values():  # otherwise the rehearsal, which is on the CPU, may have failed
+            self.derived["/behaviour"] = repr(behaviour)
+        return self
+
+    def _describe(self, logs: set[str]) -> None:
+        def is_log(path: str) -> bool:
+            return path in logs or bool(path) and is_log(path.rpartition("/")[0])
+
+        def joined(first: dict[str, str], started: dict[str, str]) -> dict[str, str]:
+            changed = {f"{path}/then": text for path, text in started.items() if text != first.get(path)}
+            return {path: text for path, text in (first | changed).items() if not (logs and is_log(path))}
+
+        first, started = self._first, self._started
+        named = dict(filter(lambda file: not is_log(file[0]), started.files.items())).values()
+        self.files = {file: hashed for file, hashed in named if file not in self._inputs.written} | self._inputs.read
+        self.unknown = [*joined(first.unknown, started.unknown).values()]
+        self.given, self.derived = joined(first.given, started.given), joined(first.derived, started.derived)
+        self.given |= {"/files": repr([*self.files.values()]), "/unknown": self._token if self.unknown else ""}
+
+    def exact(self) -> str:
+        """Return the hash of all of it."""
+        return _conceal(self.given, self.derived)
+
+    def _places_of(self, seed: int) -> dict[str, str]:
+        """Return the paths of the variables, arguments and attributes that equal a seed, by their hashes."""
+        return {digest(path)[:8]: path for path, text in self.given.items() if text == str(seed) and path[-1] == "'"}
+
+    def without_seed(self, seed: int) -> str:
+        """Return a hash in which each constant that equals the run's seed stands for any seed."""
+        places = self._places_of(seed).values()
+        return _conceal(self.given | dict.fromkeys(places, "the seed")) if places else self.exact()
+
+    def describe(self, seed: int) -> dict[str, Any]:
+        """Return what a record keeps, so that ``is_other_seed`` can compare a later run with it."""
+        places = [*self._places_of(seed)]
+        return {"exact": self.exact()} | ({"places": places, "given": _conceal(self.given)} if places else {})
+
+    def is_other_seed(self, stored: Mapping[str, Any], seed: int, stored_seed: int) -> bool:
+        """Return whether it differs from a stored part at most in constants that equal the seed of each run.
+
+        One run alone cannot tell its seed from a constant that has the same value by chance, but two runs can.
+        """
+        places = [path for place, path in self._places_of(seed).items() if place in stored.get("places", ())]
+        if places and seed != stored_seed:
+            return bool(_conceal(self.given | dict.fromkeys(places, str(stored_seed))) == stored["given"])
+        return bool(self.exact() == stored.get("exact"))
 
 
-def _rounded(value: Tensor) -> float:
-    return round(value.double().asinh().item(), 4) + 0.0
+def _conceal(*descriptions: Mapping[str, str]) -> str:
+    return conceal(digest(repr(descriptions)))
 
 
-def _outputs_of_fixed_weights(trained: nn.Module, data: Data) -> list[float]:
-    """Return a number for each mode of the model. They show what ``forward`` does between the layers."""
-    found: list[float] = []
-    with suppress(Exception), warnings.catch_warnings(action="ignore"), torch.no_grad(), drawing("test", 0):
-        model = deepcopy(trained).cpu().double()
-        for tensor in model.parameters():
-            tensor.uniform_(-1, 1).div_(math.sqrt(math.prod(tensor.shape[1:])))
-        for buffer in model.buffers():
-            buffer.uniform_(0.5, 1) if buffer.is_floating_point() else buffer.zero_()
-        index = torch.tensor(data.recorded_order()[:4], device=data.train_inputs.device)
-        inputs = batch_of(data, torch.float64, index[None])[0][0].cpu()
-        for is_training in (False, True):
-            outputs = model.train(is_training)(inputs.clone())
-            found.append(_rounded((outputs * torch.rand_like(outputs)).sum()))
-    return found
+def method_reach(method: Algorithm) -> Reach:
+    """Return the reach of a method, with the edited modules that every run uses."""
+    return Reach(method, *source.loaded_modules(edited_paths(without=METHOD_FILES)).values())
 
 
-def _loss_of_pattern(loss: Loss, data: Data, task: Task) -> Any:
-    """Return the loss of fixed outputs, or its name if it rejects them."""
-    targets = data.train_targets[data.recorded_order()[:32]]
-    shape = (*targets.shape, data.outputs) if task.classes else targets.shape
-    outputs = torch.arange(float(math.prod(shape)), device=targets.device).sin().view(shape) * 0.45 + 0.5
-    with suppress(Exception), torch.no_grad(), drawing("test", 0):
-        return _rounded(deepcopy(loss)(outputs, targets))
-    return getattr(loss, "__qualname__", type(loss).__qualname__)
+def reaches_of(method: Algorithm, build: object, loss: object, settings: Settings) -> dict[str, Reach]:
+    """Return the parts of a run by name: its method and model, and the loss and settings that are functions."""
+    others = {"loss": loss, "optimizer": settings.optimizer, "schedule": settings.schedule}
+    own = {name: Reach(value) for name, value in others.items() if callable(value)}
+    return {"model": Reach(build), "method": method_reach(method)} | own
 
 
-def _code_of(algorithm: Algorithm, dataset: str) -> list[str]:
-    """Return the hashes of the syntax of the user's functions in a method, and of the edits that matter for it."""
-    found, files = set(), set()
-    for function in used_by(algorithm).code:
-        with suppress(OSError):  # it was typed at a prompt
-            if isinstance(function, FunctionType):
-                found.add(syntax_hash(textwrap.dedent(inspect.getsource(function)).encode()))
-    for method in nested(algorithm):
-        files |= {getattr(inspect.getmodule(kind), "__file__", None) for kind in type(method).__mro__}
-    for edit in (edit for edit in edits() if concerns_dataset(edit, dataset)):
-        if not edit.startswith(METHOD_FILES) or source.project_files()[file_of(edit)] in files:
-            found.add(edit)
-    return sorted(found)
+def edits_of(algorithm: Algorithm, dataset: str) -> list[str]:
+    """Return the edits of this project that matter for a method on a dataset."""
+    classes = (kind for method in nested(algorithm) for kind in type(method).__mro__)
+    files = {getattr(inspect.getmodule(kind), "__file__", None) for kind in classes}
+    return [
+        edit
+        for edit in edits()
+        if concerns_dataset(edit, dataset)
+        and (not edit.startswith(METHOD_FILES) or source.project_files()[file_of(edit)] in files)
+    ]

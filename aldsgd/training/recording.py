@@ -1,56 +1,54 @@
 """Turn a run that was trained in Python into a record like those that the commands store."""
 
-from collections.abc import Sequence
+import sys
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict, fields, replace
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import torch
 
 from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.datasets import content_hash
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.method.algorithm import Algorithm, nested
-from aldsgd.method.changes import MethodHistory, named_arguments
+from aldsgd.method.changes import named_arguments
 from aldsgd.records.keys import key, stem, without_folders
-from aldsgd.records.merging import fingerprint_difference
+from aldsgd.records.labels import by_configuration
 from aldsgd.records.provenance import environment
 from aldsgd.records.runs import Run, method_columns
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines_of
-from aldsgd.support.as_python import plain
+from aldsgd.support.as_python import digest, plain
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.fingerprint import Reach, edits_of
 from aldsgd.training.options import TrainingOptions
-from aldsgd.training.resuming.identity import options_of
-from aldsgd.training.samples import Samples
+from aldsgd.training.resuming.identity import ADDRESS, options_of
 from aldsgd.training.settings import Settings
 from aldsgd.training.worker_log import describe_graph
-from aldsgd.workers.virtual_workers import Workers
+
+if TYPE_CHECKING:
+    import aldsgd
 
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
 
 
-def as_run(
-    rows: Sequence[dict],
-    history: MethodHistory,
-    settings: Settings,
-    samples: Samples,
-    workers: Workers,
-    fingerprint: dict[str, str],
-    *,
-    name: str | None,
-    model: str | None,
-    diverged: int | None,
-) -> Run:
+@torch_threads(1)
+def as_run(rows: Sequence[dict], trainer: "aldsgd.Trainer", *, name: str | None, model: str | None) -> Run:
     """Return a finished run in the form in which a results folder stores it.
 
     Args:
         rows: The log.
-        fingerprint: The hashes of the user's code, from ``fingerprint_of``.
         name: The label in tables; by default the class of the method.
         model: The name of a built-in model, if it is one.
     """
-    method = history.first
+    history, settings, samples, workers = trainer.history, trainer.settings, trainer.samples, trainer.workers
+    assert history is not None
+    method, reaches = history.first, _custom_parts(trainer, has_named_model=model is not None)
+    fingerprint = {part: reach.without_seed(settings.seed) for part, reach in reaches.items()}
+    if not name and not isinstance(settings.split, str):  # runs with a name may draw their own split for each seed
+        fingerprint["split"] = digest(repr(samples.recorded_shards()))
     name = type(method).__name__ if name is None else name
     if not isinstance(name, str) or not name.strip():
         raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
@@ -74,24 +72,40 @@ def as_run(
         "more_is_better": dict(samples.task.metrics),
         "steps_per_epoch": samples.steps,
         "content": {"data": data},
-        "diverged": diverged,
+        "diverged": trainer.diverged,
         "fingerprint": fingerprint,
+        **({"reach": {part: each.describe(settings.seed) for part, each in reaches.items()}} if reaches else {}),
         "arguments": [name for name, _ in named_arguments(method)],
         **describe_graph(method),
+        **trainer.threads.note(),
     }
     names = columns(tuple(samples.task.metrics), settings.also, "virtual_s" in rows[-1], method_columns(rows[0]))
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
 
-def store_run(
-    run: Run, rows: list[dict], folder: str | Path, method: Algorithm, device: torch.device, threads: int
-) -> Path:
+def _custom_parts(trainer: "aldsgd.Trainer", *, has_named_model: bool) -> dict[str, Reach]:
+    """Return the parts of a run that its other fields do not describe."""
+    reaches, model = dict(trainer.reaches), trainer.workers.modules[0]
+    shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
+    reaches["model"].derived["/layers"] = ADDRESS.sub("", repr([model, shapes]))
+    reaches["method"].given["/edits"] = repr(edited := edits_of(trainer.algorithm, trainer.data.name))
+    is_known = {"model": has_named_model, "method": reaches["method"].is_built_in and not edited}
+    return {part: reach for part, reach in reaches.items() if not is_known.get(part)}
+
+
+def store_run(run: Run, rows: list[dict], store: RunStore, trainer: "aldsgd.Trainer") -> Path:
     """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
-    store = RunStore(folder)
-    run = _with_earlier_key(_without_new_options(run, store, method), store)
+    if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
+        return store.folder / run.file
+    assert trainer.history is not None
+    reaches = {part: trainer.reaches[part] for part in run.meta["extra"].get("reach", ())}
+    for unknown in [each for reach in reaches.values() for each in reach.unknown][:1]:
+        print(f"this run joins no other seeds: it can reach {unknown}, which cannot be hashed", file=sys.stderr)
+    stored_runs, device = list(store.runs()), trainer.workers.device
+    run = _with_other_seeds(_without_new_options(run, stored_runs, trainer.history.first), stored_runs, reaches)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
-    made_with = environment(gpu, threads)
+    made_with = environment(gpu, trainer.threads.count)
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final, method_columns(rows[0])
     try:
         with store.writer(run.config, made_with, *layout) as writer:
@@ -107,11 +121,11 @@ def store_run(
     return stored.file
 
 
-def _without_new_options(run: Run, store: RunStore, method: Algorithm) -> Run:
+def _without_new_options(run: Run, stored_runs: list[Run], method: Algorithm) -> Run:
     """Let a run join the seeds that were saved before its method got an argument, if that has its default."""
     defaults = {option.name for option in options_of("method", method) if option.usual}
     defaults &= set(run.meta["extra"]["arguments"])
-    for stored in store.runs():
+    for stored in stored_runs:
         known = stored.meta.get("extra", {}).get("arguments", defaults)
         new = {name.replace(".", "_") for name in defaults.difference(known)}
         config = {name: value for name, value in run.config.items() if name not in new}
@@ -120,14 +134,27 @@ def _without_new_options(run: Run, store: RunStore, method: Algorithm) -> Run:
     return run
 
 
-def _with_earlier_key(run: Run, store: RunStore) -> Run:
-    """Let a run join the seeds that version 0.9 has saved without a fingerprint, unless it is known to differ."""
-    config = {name: value for name, value in run.config.items() if not name.endswith("_source")}
-    settings = key(config | {"seed": None})
-    seeds = [each for each in store.runs() if key(each.config | {"seed": None}) == settings]
-    is_earlier = any("fingerprint" not in each.meta.get("extra", {}) for each in seeds)
-    joins = is_earlier and not any(fingerprint_difference(each, run) for each in seeds)
-    return replace(run, config=config) if joins else run
+def _with_other_seeds(run: Run, stored_runs: list[Run], reaches: dict[str, Reach]) -> Run:
+    """Give a run the hashes of the stored configuration of which it is another seed, and those of no other one."""
+
+    def with_hashes(hashes: Mapping[str, str]) -> Run:
+        own = {part: hashes.get(part) for part in reaches}
+        extra = run.meta["extra"] | {"fingerprint": run.meta["extra"]["fingerprint"] | own}
+        return replace(run, config=run.config | {f"{part}_source": own[part] for part in own}, meta={"extra": extra})
+
+    def is_grouped(new: Run, stored: Run) -> bool:
+        return key(new.config | {"seed": None}) == key(stored.config | {"seed": None})
+
+    def is_seed(stored: Run) -> bool:
+        described, seeds = stored.meta["extra"].get("reach", {}), (run.config["seed"], stored.config["seed"])
+        return all(reach.is_other_seed(described.get(part, {}), *seeds) for part, reach in reaches.items())
+
+    for seeds in by_configuration(stored_runs) if reaches else ():
+        joined = with_hashes(seeds[0].meta.get("extra", {}).get("fingerprint", {}))
+        if is_grouped(joined, seeds[0]) and all(map(is_seed, seeds)):
+            return joined
+    is_taken = any(is_grouped(run, stored) for stored in stored_runs)
+    return with_hashes({part: reach.exact() for part, reach in reaches.items()}) if is_taken else run
 
 
 def _repeatable_cells(run: Run) -> list[list[str]]:

@@ -12,6 +12,7 @@ from torch import Tensor, nn
 
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import check_step
+from aldsgd.method.defaults import set_run_seed
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest, plain
@@ -34,10 +35,13 @@ def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[fl
         return rehearse(algorithm, settings, steps, times)
 
 
-def rehearse(algorithm: Algorithm, settings: Settings, steps: int, times: Iterable[int]) -> list[float]:
+def rehearse(
+    algorithm: Algorithm, settings: Settings, steps: int, times: Iterable[int], seed: int | None = None
+) -> list[float]:
     """Let a copy of a method take some steps on a small quadratic problem, and return a number for each.
 
-    The list ends at a step that fails, since a method may be written for the tensors of one model alone.
+    The list ends at a step that fails, since a method may be written for the tensors of one model alone. ``seed``
+    replaces that which the method has taken from its run.
     """
     found: list[float] = []
     n, shapes = algorithm.n, [torch.Size((2, 2)), torch.Size((3,))]
@@ -52,6 +56,8 @@ def rehearse(algorithm: Algorithm, settings: Settings, steps: int, times: Iterab
 
     with warnings.catch_warnings(action="ignore"), drawing("method", 0), suppress(Exception):
         algorithm, network = deepcopy(algorithm), LocalNetwork(n, centres=algorithm.centres)
+        if seed is not None:
+            set_run_seed(algorithm, seed)
         state = started(algorithm, x, shapes, State(x=x, second=losses(x[:n]), receiver=lambda who, x: losses(x, who)))
         local = LocalRule(x[:n], range(n), settings, steps, shapes, again=gradients)
         for t in times:

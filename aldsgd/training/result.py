@@ -137,35 +137,18 @@ class Result:
         from aldsgd.training.recording import store_run
 
         run, trainer = self.as_run(name), self.trainer
-        assert trainer is not None and trainer.history is not None
-        if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
-            return RunStore(folder).folder / run.file
-        return store_run(run, self.rows, folder, trainer.history.first, self.workers.device, trainer.threads.count)
+        assert trainer is not None
+        return store_run(run, self.rows, RunStore(folder), trainer)
 
     def as_run(self, name: str | None = None) -> "Run":
         """Return the record that ``save_run`` stores, without writing it."""
-        from aldsgd.training.fingerprint import fingerprint_of
         from aldsgd.training.recording import as_run
 
         if not self.rows:
             raise ConfigError("the log is on rank 0 alone; ask for it there")
-        if (trainer := self.trainer) is None or trainer.history is None:
+        if self.trainer is None or self.trainer.history is None:
             raise ConfigError("an unpickled result no longer knows its configuration; call save_run before pickling")
-        history, model, parts = (
-            trainer.history,
-            self.about.get("model"),
-            (trainer.settings, trainer.samples, self.workers),
-        )
-        # Runs with a name of the user's may draw their own split for each seed.
-        fingerprint = fingerprint_of(
-            history.first,
-            *parts,
-            trainer.local,
-            trainer.constants.hash(),
-            with_model=model is None,
-            with_split=not name,
-        )
-        return as_run(self.rows, history, *parts, fingerprint, name=name, model=model, diverged=trainer.diverged)
+        return as_run(self.rows, self.trainer, name=name, model=self.about.get("model"))
 
     def averaged_model(self) -> nn.Module:
         """Return the model whose parameters are the mean of the workers' parameters, in evaluation mode.

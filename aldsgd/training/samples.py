@@ -6,7 +6,7 @@ from dataclasses import replace
 import torch
 
 from aldsgd.data.datasets import Data
-from aldsgd.data.shards import Batches, EpochPlan, set_apart, shards_of, steps_per_epoch
+from aldsgd.data.shards import Batches, EpochPlan, divide, set_apart
 from aldsgd.data.tasks import Loss, personalised, task_of
 from aldsgd.method.algorithm import Algorithm, names_of
 from aldsgd.support.errors import ConfigError
@@ -39,7 +39,7 @@ class Samples:
         if loss is not None and data.scale:  # a loss of one's own is in the units of the targets, and so is the model
             data = replace(data, table=replace(data.table, scale=None))
         names = names_of(algorithm)
-        shards = shards_of(data, n, settings, names)
+        shards, self.steps = divide(data, n, settings, names)
         self.data = data.to(device_of(settings.device))
         if settings.fault is not None:
             from aldsgd.network.faults import taught
@@ -50,7 +50,6 @@ class Samples:
         if settings.personalised:
             self.task = personalised(self.task, self.interim, shards)
         self.bound = DIVERGED if loss is None and self.task.name != "regression" else float("inf")
-        self.steps = steps_per_epoch(sum(map(len, shards)), n, settings.batch)
         shards, shared = set_apart(shards, algorithm.shared)
         walk = shards, settings.batch, self.steps, settings.seed, settings.augment
         self.batches, self.second = Batches(*walk), Batches(*walk, second=True)

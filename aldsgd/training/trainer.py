@@ -31,6 +31,7 @@ from aldsgd.support.machine import has_given_threads
 from aldsgd.tracking.source_digests import project_digest
 from aldsgd.training.engine_choice import situation_of_run
 from aldsgd.training.evaluating import averaged_state, evaluate, loss_rows
+from aldsgd.training.fingerprint import reaches_of
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.rehearsal import beginning
 from aldsgd.training.result import Result
@@ -41,7 +42,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.threads import Threads
 from aldsgd.training.unused_settings import check_new_run, describe_unapplied
-from aldsgd.training.users_code import CodeWatch, RunConstants
+from aldsgd.training.users_code import CodeWatch
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator
 from aldsgd.workers.precision import check_rounding, keep_freed_memory
@@ -88,8 +89,8 @@ class Trainer:
         stepper: type[Steps] = Stepper,
     ):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
-        self.constants = RunConstants(self.algorithm, build, loss, *vars(settings).values())
         set_run_seed(self.algorithm, settings.seed)
+        self.reaches = reaches_of(self.algorithm, build, loss, settings)
         #: The method as ``run`` has trained it.
         self.history: MethodHistory | None = None
         #: Whether the run continues a checkpoint that has the defaults of version 0.8.
@@ -298,7 +299,7 @@ class Trainer:
             on_record(rows)
         epochs = self.settings.epochs
         with (
-            CodeWatch(self.algorithm, self.constants) as self._watch,
+            CodeWatch(self.algorithm, self.reaches) as self._watch,
             self._checkpointing(store, rows, every, checkpoint_seconds, deadline),
             forked(),
             bar(epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar,

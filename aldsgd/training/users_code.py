@@ -4,6 +4,7 @@ import pickle
 import random
 import warnings
 from collections import deque
+from collections.abc import Mapping
 from types import SimpleNamespace
 from typing import Any, Self
 
@@ -16,7 +17,7 @@ from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import module_state
 from aldsgd.tracking.used_variables import used_in_run
-from aldsgd.tracking.values import RunConstants
+from aldsgd.training.fingerprint import Reach
 from aldsgd.training.rehearsal import FIRST, rehearse
 from aldsgd.training.settings import Settings
 
@@ -96,22 +97,30 @@ class CodeWatch:
     """Watches the attributes of a method, and the variables of the user's modules that it names, within a block.
 
     Leaving the block restores the variables if they would change the next run. A list that only logs stays for the
-    program. Variables that the block has changed are dropped from ``constants``.
+    program. ``reaches`` are the parts of the run by name, which learn what the block has read and logged.
     """
 
-    def __init__(self, method: Algorithm, constants: RunConstants | None = None) -> None:
-        self.method, self.constants = method, constants
+    def __init__(self, method: Algorithm, reaches: Mapping[str, Reach] | None = None) -> None:
+        self.method, self.reaches = method, reaches or {}
 
     def __enter__(self) -> Self:
+        for reach in self.reaches.values():
+            reach.start()
+        self.steps: list[float] = []
+        if self.reaches and not self.reaches["method"].is_built_in:
+            with module_state.preserved(self.method):
+                self.steps = rehearse(self.method, Settings(), FIRST, range(FIRST), seed=0)
         self.first_attributes, self.used = attributes(self.method), used_in_run(self.method)
         self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
         return self
 
-    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        if error is None and self.constants is not None:
-            self.constants.drop_changed()
-        if self._change_next_run():
+    def __exit__(self, *_: object) -> None:
+        differs, repeats = self._compare_next_run()
+        if differs and repeats:
             self.first.restore()
+        for name, reach in self.reaches.items():
+            steps = self.steps if name == "method" and repeats else []
+            reach.finish(changes_are_logs=bool(steps) and not differs, behaviour=steps)
 
     def _values(self) -> dict[str, tuple[int, Any]]:
         return {
@@ -121,9 +130,10 @@ class CodeWatch:
             if not module_state.is_large(vars(module).get(name))
         }
 
-    def _change_next_run(self) -> bool:
+    def _compare_next_run(self) -> tuple[bool, bool]:
+        """Return whether the first steps of a next run would differ, and whether the method ever repeats them."""
         if not self.used.code:
-            return False
+            return False, True
         present = module_state.Snapshot({}, self.used)
 
         def steps_from(snapshot: module_state.Snapshot) -> list[float]:
@@ -131,8 +141,8 @@ class CodeWatch:
             return rehearse(self.method, Settings(), FIRST, range(FIRST))
 
         try:
-            # The last comparison rules out a method that never repeats its steps.
-            return steps_from(present) != (first := steps_from(self.first)) and first == steps_from(self.first)
+            differs = steps_from(present) != (first := steps_from(self.first))
+            return differs, not differs or first == steps_from(self.first)
         finally:
             present.restore()
 
@@ -140,7 +150,7 @@ class CodeWatch:
         """Warn if the method has changed values that no checkpoint holds, and return whether it has."""
         if warn_of_changed(self.method, self.first_attributes, state):
             return True
-        if matters := self._change_next_run():
+        if matters := all(self._compare_next_run()):
             changed = [name for name, value in self._values().items() if value != self.first_values.get(name)]
             _warn_of_variables(changed or [f"a variable beside {type(self.method).__name__}"])
         return matters

@@ -13,6 +13,7 @@ from aldsgd.graphs import Topology, as_graphs
 from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
 from aldsgd.plots.widths import PAGE_WIDTH, WIDTH_RANGE
+from aldsgd.records.labels import numbered
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import python, scalar
@@ -74,7 +75,7 @@ class Comparison:
     @property
     def trials(self) -> "pd.DataFrame":
         """A row for each trial, with its options and its score on the validation samples."""
-        return _as_frame(trials_table(self.scores))
+        return _as_frame(trials_table(self.scores, as_numbers=True))
 
     def plot(self, width: float = PAGE_WIDTH) -> "Figure":
         """Draw the training curves, and the final gains over the first method and AL-DSGD. ``width`` is in inches."""
@@ -85,22 +86,29 @@ class Comparison:
             style.lay_out(figure := plot_tuned(self.scores.search, self.runs))
         return figure
 
-    def plot_leaders(self, *names: str, width: float = PAGE_WIDTH) -> "Figure":
-        """Draw who leads in the final runs of AL-DSGD and its variants. ``names`` select a method or a problem."""
+    def plot_leaders(self, *names: str, seed: int | None = None, width: float = PAGE_WIDTH) -> "Figure":
+        """Draw who leads in the final runs of AL-DSGD and its variants. ``names`` select a method or a problem.
+
+        Where each seed has its own split, the figure shows one ``seed``, by default the first.
+        """
         from aldsgd.tuning.figure import plot_who_leads
 
-        return plot_who_leads(self.scores.search, self.runs, names, _checked_width(width))
+        return plot_who_leads(self.scores.search, self.runs, names, _checked_width(width), seed)
 
-    def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned") -> str:
-        r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column."""
-        return to_latex(main_table(self.scores, self.runs), label, width_beside(_checked_width(width)))
+    def to_latex(self, width: float = PAGE_WIDTH, *, label: str = "tuned", with_bytes: bool = False) -> str:
+        r"""Return the table for the package booktabs, with ``\label{tab:LABEL}``. A width of 3.15 fits one column.
 
-    def save(self, name: str | Path, width: float = PAGE_WIDTH) -> list[Path]:
+        ``with_bytes`` adds the bytes sent beside each result.
+        """
+        table = main_table(self.scores, self.runs, with_bytes=with_bytes)
+        return to_latex(table, label, width_beside(_checked_width(width)))
+
+    def save(self, name: str | Path, width: float = PAGE_WIDTH, *, with_bytes: bool = False) -> list[Path]:
         """Write the files that the command writes, and return their paths.
 
         NAME.tex is the table, NAME.search.tex has the ranges and the chosen values, and NAME.csv all numbers.
         NAME.pdf and NAME.leaders.pdf are the figures, each with a PNG file and a caption. The latter shows only the
-        last method if not all fit.
+        last method if not all fit. ``with_bytes`` is as in ``to_latex``.
         """
         from aldsgd.plots import sheets, style
 
@@ -114,10 +122,10 @@ class Comparison:
         with sheets.sheet(width):
             files = [file for name, each in drawn.items() for file in write_beside(name, style.save(each, name), {})]
         texts = {
-            ".tex": self.to_latex(width, label=stem.name),
+            ".tex": self.to_latex(width, label=stem.name, with_bytes=with_bytes),
             ".search.tex": to_latex(search_table(self.scores, self.runs), f"{stem.name}.search", width_beside(width)),
             ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
-            ".trials.csv": to_csv(trials_table(self.scores)),
+            ".trials.csv": to_csv(trials_table(self.scores, as_numbers=True)),
         }
         return files + [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]
 
@@ -160,13 +168,16 @@ def _read_method(method: object) -> tuple[Method, dict[str, Any]]:
     )
 
 
+def _is_sequence(value: object) -> bool:
+    return isinstance(value, list | tuple | range) or getattr(value, "ndim", None) == 1
+
+
 def _read_values(entry: Method, options: Mapping[str, Any]) -> dict[str, Any]:
     """Turn each sequence into a list of values to try. A tuple is one value if the option's default is a tuple."""
 
     def read(name: str, value: Any) -> Any:
         is_one_tuple = isinstance(value, tuple) and isinstance(entry.defaults.get(name), tuple)
-        is_sequence = isinstance(value, list | tuple | range) or getattr(value, "ndim", None) == 1
-        return [*python(value)] if is_sequence and not is_one_tuple else scalar(value)
+        return [*python(value)] if _is_sequence(value) and not is_one_tuple else scalar(value)
 
     return {name: read(name, value) for name, value in options.items()}
 
@@ -183,16 +194,23 @@ def _distribute(methods: Iterable[object], shared: Mapping[str, Any]) -> list[tu
     return found
 
 
+def _is_value(name: str, value: Any) -> bool:
+    """Return whether something has the form of one value of a setting, and not of a part of one, such as a shard."""
+    if name == "split":
+        return not _is_sequence(value) or all(hasattr(part, "__len__") and getattr(part, "ndim", 1) for part in value)
+    return not isinstance(getattr(TrainingOptions, name, None), tuple) or _is_sequence(value) or hasattr(value, "ndim")
+
+
 def _read_problems(settings: Mapping[str, Any]) -> dict[str, dict[str, Any]]:
-    """Return the problems of the settings that have several values: a dictionary, or a list of numbers or names."""
+    """Return the problems of the settings that have several values: a dictionary of them, or a list."""
     axes: dict[str, Mapping[str, Any]] = {}
     for name, value in settings.items():
-        is_sequence = isinstance(value, list | tuple | range) or getattr(value, "ndim", None) == 1
-        if isinstance(value, Mapping):
-            axes[name] = value
-        elif is_sequence and name != "graph" and not isinstance(getattr(TrainingOptions, name, None), tuple):
+        if isinstance(value, Mapping) and all(_is_value(name, each) for each in value.values()):
+            axes[name] = dict(zip(numbered([*map(str, value)]), value.values(), strict=True))
+        elif _is_sequence(value) and name != "graph" and not isinstance(getattr(TrainingOptions, name, None), tuple):
             if name != "split" or all(isinstance(each, str) for each in value):  # otherwise it is a partition
-                axes[name] = {value_name(name, each): each for each in python(value)}
+                values = [each for i, each in enumerate(python(value)) if each not in python(value)[:i]]
+                axes[name] = dict(zip(numbered([value_name(name, each) for each in values]), values, strict=True))
     return combine_problems(axes)
 
 
@@ -238,9 +256,10 @@ def compare(
         rank_by: Whose final metric ranks the trials: the "mean" or "worst" worker's, or the "averaged" model's. A trial
             that diverges with any seed loses.
         folder: A results folder that stores each finished run. A later call trains only the runs that it lacks, and
-            those whose code, data or settings have changed. It does not reuse the command's runs, nor the reverse.
+            those for which anything that they can reach has changed: code, constants, files, data or settings. It
+            does not reuse the command's runs, nor the reverse.
         jobs: Train so many runs at once, each on one thread, so that the results do not depend on this number. By
-            default, one run at a time uses all threads, which can round differently.
+            default, one run at a time may use several threads, which can round differently.
         allow_disconnected: Accept graphs on which the workers cannot reach consensus.
         progress: Whether to show how many runs have finished.
         **settings: Fields of ``Settings``, and options for all methods that have them. ``lr``, ``weight_decay``,
@@ -284,10 +303,10 @@ def compare(
         problems=varied,
     )
     entries = {contender.label: entry for contender, (entry, _) in zip(search.methods, named, strict=True)}
-    store = None if folder is None else RunStore(folder)
-    setup = partial(Setup, build=build, data=data, loss=loss, allow_disconnected=allow_disconnected, store=store)
+    setup = partial(Setup, build=build, data=data, loss=loss, allow_disconnected=allow_disconnected)
     setups = {
         each.key: setup(entry=entries[each.label], graphs=graphs[each.problem], settings=by_problem[each.problem])
         for each in search.contenders
     }
-    return Comparison(*train_comparison(search, setups, jobs=jobs, progress=progress))
+    store = None if folder is None else RunStore(folder)
+    return Comparison(*train_comparison(search, setups, store, jobs=jobs, progress=progress))

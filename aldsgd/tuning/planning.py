@@ -10,6 +10,7 @@ import aldsgd.baselines.discovery as discovery
 from aldsgd.method.catalogue import Method, Options
 from aldsgd.method.ranges import Range
 from aldsgd.records.keys import file_name_only
+from aldsgd.records.labels import numbered
 from aldsgd.support.errors import ConfigError, brief, checked_choice, plain, whole
 from aldsgd.tables.headings import MODELS
 from aldsgd.tables.words import shareable
@@ -206,9 +207,10 @@ def combine_problems(axes: Mapping[str, Mapping[str, Any]]) -> Problems:
     settings = sorted(axes, key=lambda name: (name != "graph", name != "workers", name))
     if empty := [name for name in settings if not axes[name]]:
         raise ConfigError(f"{empty[0]} has no value; give it one or more")
+    combinations = list(product(*(axes[each] for each in settings)))
     return {
-        ", ".join(map(str, names)): {each: axes[each][name] for each, name in zip(settings, names, strict=True)}
-        for names in product(*(axes[each] for each in settings))
+        heading: {each: axes[each][name] for each, name in zip(settings, names, strict=True)}
+        for heading, names in zip(numbered([", ".join(names) for names in combinations]), combinations, strict=True)
     }
 
 

@@ -27,10 +27,6 @@ def describe_point(point: Mapping[str, Any], marked: Collection[str] = ()) -> st
     return ", ".join(f"{symbol(name)}={format_value(value)}{'*' * (name in marked)}" for name, value in point.items())
 
 
-def has_diverged(run: Run) -> bool:
-    return run.meta.get("extra", {}).get("diverged") is not None
-
-
 def final_value(run: Run, model: str) -> float:
     """Return the final metric of the "worst" or "mean" worker, or of the "averaged" model."""
     return run.final[f"{model}_{run.metrics[0]}"]
@@ -160,7 +156,7 @@ class Scores:
     @classmethod
     def of(cls, search: Search, runs: Sequence[Run]) -> "Scores":
         """Return the scores of the runs of ``search.jobs()``. Raises ConfigError if every trial diverged."""
-        values = [np.nan if has_diverged(run) else final_value(run, search.rank_by) for run in runs]
+        values = [np.nan if run.has_diverged[-1] else final_value(run, search.rank_by) for run in runs]
         metric = runs[0].metrics[0]
         scores = cls(search, values, metric, runs[0].higher_is_better(metric))
         if not scores.chosen:

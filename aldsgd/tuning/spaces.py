@@ -36,6 +36,8 @@ def _latin_hypercube(count: int, columns: int) -> np.ndarray:
     centred = 2 * ranks - (count - 1)  # whole numbers, so that no choice depends on rounding
     for _ in range(first, columns):
         candidates = rng.permuted(np.tile(centred[:, 0], (_CANDIDATES, 1)), axis=1)
+        if count == 3 and centred.shape[1] >= 3:  # no new order is left, but the middle one may pass the default trial
+            candidates += (candidates == 0) * rng.choice([-1, 1], (_CANDIDATES, 1))
         least_correlated = np.abs(candidates @ centred).max(axis=1).argmin()
         centred = np.column_stack([centred, candidates[least_correlated]])
     return (centred + count + 1) / (2 * (count + 1))

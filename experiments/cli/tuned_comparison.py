@@ -9,9 +9,10 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.plots import sheets
+from aldsgd.plots.options import OWN_FIGURES, output_folder
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
-from aldsgd.records.store import RunStore
+from aldsgd.records.store import RunStore, check_folder
 from aldsgd.support.as_python import digest
 from aldsgd.tables.words import describe_runs
 from aldsgd.tuning.comparison import Comparison
@@ -20,7 +21,7 @@ from aldsgd.tuning.search import DIVERGENCE_WARNINGS, Job, Scores, Search
 from aldsgd.tuning.tables import describe_spaces, main_table, search_table, trials_table
 from experiments.cli import output, training
 from experiments.cli.heading import print_edits
-from experiments.cli.run_lists import complete_runs, lacking_runs
+from experiments.cli.run_lists import complete_runs
 from experiments.cli.tuning_options import read_problems, read_search
 from experiments.report.layouts import print_table
 from experiments.running.command import Session
@@ -32,8 +33,6 @@ from experiments.running.options import OWN, Execution, execution
 from experiments.running.runner import as_present
 from experiments.running.wrapping import wrapped
 from experiments.study.overrides import as_flags
-from figures import style
-from figures.options import OWN_FIGURES
 
 #: After so many seconds of waiting, a command tries the missing runs again, in case the other command has ended.
 RETRY_SECONDS = 30
@@ -48,9 +47,12 @@ def compare_methods(session: Session, options: Namespace) -> None:
         search = read_search(options, problems, by_problem, how)
         methods = [method for own in by_problem for method in own]
         configs = {each.key: method.config for each, method in zip(search.contenders, methods, strict=True)}
-        style.check_out(folder)
+        if not options.lists_only:
+            check_folder(output_folder(folder, width), folder, "out")
         trials = _plan(search.jobs(), configs, how, search.validation)
-        _print_plan(search, configs, trials, how)
+        _print_plan(search, configs, trials, how, lists_only=bool(options.lists_only))
+        if options.lists_only:
+            return
 
         runs = _train(session, "search", trials, how)
         scores = Scores.of(search, runs)
@@ -61,7 +63,7 @@ def compare_methods(session: Session, options: Namespace) -> None:
         final = _plan(search.final_jobs(scores.chosen), configs, how)
         comparison = Comparison(scores, scores.arrange(_train(session, "final runs", final, how)))
         print()
-        print_table(main_table(scores, comparison.runs))
+        print_table(main_table(scores, comparison.runs, with_bytes=bool(options.with_bytes)))
         print()
         print_table(search_table(scores, comparison.runs))
         _print_chosen(scores)
@@ -71,7 +73,8 @@ def compare_methods(session: Session, options: Namespace) -> None:
         keys += [] if search.names == ["lr"] else [run.key for run in runs]
         keys += [] if search.rank_by == "mean" else [search.rank_by]
         destination = output.Destination(folder=folder, strict=True)
-        destination.pending.append(partial(comparison.save, folder / f"tuned_{digest(repr(keys))[:8]}", width))
+        name = folder / f"tuned_{digest(repr(keys))[:8]}"
+        destination.pending.append(partial(comparison.save, name, width, with_bytes=bool(options.with_bytes)))
         output.write_pending(destination)
 
 
@@ -108,14 +111,21 @@ def _train(session: Session, name: str, planned: Sequence[Planned], how: Executi
     return [stored[config.key] for *_, config in planned]
 
 
-def _print_plan(search: Search, configs: Mapping[str, RunConfig], trials: list[Planned], how: Execution) -> None:
-    """Print the setting, and the cost of both stages. The first trial of each method stands in for its best one."""
-    final = _plan(search.final_jobs({each.key: each.points[0] for each in search.contenders}), configs, how)
+def _print_plan(
+    search: Search, configs: Mapping[str, RunConfig], trials: list[Planned], how: Execution, *, lists_only: bool
+) -> None:
+    """Print the setting, and the cost of both stages. Until the search is done, first trials stand for the best."""
     print(f"Setting: {describe_runs(list(configs.values()))}")
     print_edits(config for *_, config in trials)
     print("The trials have these values:", *map(wrapped, describe_spaces(search)), sep="\n")
-    if lacking_runs(trials, [str(how.results)]):
-        announce("search and final runs", [*trials, *final], how)
+    stored = RunStore(str(how.results)).found(keys := [config.key for *_, config in trials])
+    if stored.keys() < {*keys}:
+        chosen = {each.key: each.points[0] for each in search.contenders}
+    elif lists_only:
+        chosen = Scores.of(search, [stored[key] for key in keys]).chosen
+    else:
+        return
+    announce("search and final runs", [*trials, *_plan(search.final_jobs(chosen), configs, how)], how)
 
 
 def _print_chosen(scores: Scores) -> None:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from aldsgd.method.catalogue import Method
 from aldsgd.method.ranges import Range
+from aldsgd.plots.options import OWN_FIGURES, add_style_options
 from aldsgd.records.labels import numbered
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.support.paths import expand_arguments
@@ -23,7 +24,6 @@ from experiments.running.options import Execution, Parser, launched, read_fields
 from experiments.running.run_options import ALIASES, configuration
 from experiments.study.changing import options_of
 from experiments.study.overrides import flag_of
-from figures.options import OWN_FIGURES, add_style_options
 
 #: Fields that a comparison gives only to the methods that can use them.
 _WHERE_USED = ("graph", "graphs", "graph_order", "disconnected", "virtual")
@@ -32,6 +32,8 @@ _OWN_OPTIONS = {
     "num_trials": "--trials",
     "tuning_seeds": "--tuning-seeds",
     "rank_by": "--rank-by",
+    "lists_only": "--list",
+    "with_bytes": "--with-bytes",
     "out": "--out",
     "figure_width": "--width",
     "figure_style": "--style",
@@ -97,6 +99,9 @@ def add_tuning_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--tuning-seeds", type=int, nargs="+", metavar="SEED", help=f"of the search (default: {seeds})")
     described = "whose final metric ranks the trials: a worker's, or the averaged model's (default: mean)"
     group.add_argument("--rank-by", choices=tuple(MODELS), help=described)
+    described = "print the number of runs and the time that the missing ones take; train nothing"
+    group.add_argument("--list", dest="lists_only", action="store_const", const=True, help=described)
+    group.add_argument("--with-bytes", action="store_const", const=True, help="show the bytes sent in the main table")
     if "--out" not in parser._option_string_actions:
         described = f"folder for its figure and table (default: that of --results, else {OWN_FIGURES})"
         group.add_argument("--out", type=Path, metavar="DIR", help=described)

@@ -9,14 +9,17 @@ import sys
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 import torch
 from torch import nn
+from torch.optim.lr_scheduler import ConstantLR
 
-from aldsgd import ALDSGD, DPSGD, ConfigError, Data, compare, load, read_results, train
+from aldsgd import ALDSGD, DPSGD, ConfigError, Data, Range, compare, load, read_results, train
 from aldsgd.graphs import line, ring, star
 from aldsgd.records.store import RunStore
 from aldsgd.tuning import training
+from aldsgd.tuning.spaces import draw_points
 from experiments import run
 from experiments.cli import tuned_comparison
 from tests.helpers.calling import call
@@ -127,6 +130,73 @@ def test_a_partition_keeps_its_samples_when_some_are_held_out(monkeypatch):
     compare([DPSGD, ALDSGD], "logistic", data, **SMALL | dict(graph=line(3), split=shards, batch=4, validation=12))
     held = {*(60 * data.held_out(12).test_inputs[:, 0]).round().int().tolist()}
     assert seen[0] == [{*shard} - held for shard in shards] and seen[-1] == [{*shard} for shard in shards]
+
+
+def test_late_leaders_are_timed_by_the_steps_of_a_partition_that_leaves_samples_unused(digits):
+    settings = dict(split=np.arange(32).reshape(4, 8), batch=2)  # four steps
+    found = compare([DPSGD, (ALDSGD, {"timing": "late", "label": "Late"})], "logistic", digits, **SMALL, **settings)
+    method = ALDSGD(DPSGD(ring(4)), share=lambda t: float(t >= 2))
+    alone = train(method, "logistic", digits, epochs=1, **found.chosen["Late"], **settings)
+    assert found.runs["Late"][0].final["train_loss"] == alone.final["train_loss"]
+
+
+def test_problems_with_the_same_name_stay_apart_and_a_repeated_value_is_one(digits):
+    schedules = [lambda optimizer, factor=factor: ConstantLR(optimizer, factor, 1) for factor in (0.5, 0.9)]
+    found = compare([DPSGD, "single"], "logistic", digits, **SMALL | dict(schedule=schedules, epochs=[1, 1]))
+    assert len({runs[0].final["train_loss"] for runs in found.runs.values()}) == len(found.runs) == 4
+
+
+@pytest.mark.parametrize(
+    ("settings", "advice"),
+    [
+        ({"lr_drops": {2: 0.1}}, "must be pairs"),
+        ({"split": {worker: range(worker, 160, 4) for worker in range(4)}}, "the split is a dict"),
+        ({"split": dict(zip("abcd", torch.arange(160).view(4, 40), strict=True))}, "the split is a dict"),
+    ],
+)
+def test_a_dictionary_that_is_a_value_gets_the_answer_of_train(digits, settings, advice):
+    with pytest.raises(ConfigError, match=advice):
+        compare([DPSGD, ALDSGD], "logistic", digits, **SMALL | settings)
+
+
+def test_partitions_and_drops_may_be_named(digits):
+    named = dict(split={"mine": np.arange(160).reshape(4, 40), "iid": "iid"}, lr_drops={"early": [(0, 0.5)]})
+    assert [*compare([DPSGD, "single"], "logistic", digits, **SMALL | named).runs][::2] == [
+        "D-PSGD (early, mine)",
+        "D-PSGD (early, iid)",
+    ]
+
+
+def test_a_warning_of_every_run_is_given_once(digits):
+    with pytest.warns(UserWarning, match="lr_drops") as caught:
+        compare([DPSGD, ALDSGD], "logistic", digits, **SMALL, lr_drops=[(5, 0.1)])
+    assert len(caught) == 1
+
+
+def test_list_counts_the_runs_and_trains_nothing(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    ended = call(run, *"--methods dpsgd aldsgd --lr 0.1 0.2 0.4 --tuning-seeds 7 8 --seeds 0 --list".split())
+    assert ended.code == 0 and re.search(r"14 runs to train on .*: about \d", ended.out) and not [*tmp_path.iterdir()]
+
+
+def test_the_latin_hypercube_is_that_of_stored_searches():
+    space = dict.fromkeys("abcdef", Range(0, 8))
+    points = draw_points(space, 8, defaults=dict.fromkeys(space, 0))
+    assert ["".join(f"{value:.0f}" for value in point.values()) for point in points[1:]] == [
+        "766564",
+        "613145",
+        "352372",
+        "227431",
+        "134757",
+        "541613",
+        "475226",
+    ]
+
+
+def test_no_two_options_of_four_trials_have_the_same_ranks():
+    space = dict.fromkeys("abcdefg", Range(0, 1))
+    drawn = pd.DataFrame(draw_points(space, 4, defaults=dict.fromkeys(space, 0.5)))
+    assert (drawn.corr("spearman") - np.eye(7)).abs().max(axis=None) < 0.99
 
 
 def test_a_trial_that_diverges_loses_without_a_warning_and_if_all_do_nothing_is_chosen(digits):

@@ -5,11 +5,12 @@ import json
 from pathlib import Path
 
 import pytest
+import torch
 
 from aldsgd import load, train
 from aldsgd.records.labels import by_configuration
 from aldsgd.records.store import RunStore
-from aldsgd.tracking.values import RunConstants, variables_read
+from aldsgd.tracking.environment import variables_read
 from experiments import run
 from experiments.tools import pack
 from tests.helpers.calling import SHORT, call
@@ -133,8 +134,8 @@ def test_a_command_sees_a_constant_that_the_program_has_changed():
 CONSTANTS = {
     "number": ("K", "K = {}"),
     "tiny": ("K * 1e14", "K = {}e-14"),
-    "dictionary": ("CONFIG['k']", "CONFIG = dict(k={}, out=os.urandom(4))"),
-    "namespace": ("ARGS.k", "ARGS = argparse.Namespace(k={}, out=os.urandom(4))"),
+    "dictionary": ("CONFIG['k']", "CONFIG = dict(k={}, out='runs')"),
+    "namespace": ("ARGS.k", "ARGS = argparse.Namespace(k={}, out='runs')"),
     "dataclass": ("C.k", "@dataclasses.dataclass\nclass Config:\n    k: int\nC = Config({})"),
     "class": ("Config.K", "class Config:\n    K = {}"),
     "tensor": ("K[0]", "K = torch.tensor([{}])"),
@@ -145,6 +146,16 @@ CONSTANTS = {
     "partial of a library": ("period()", "period = functools.partial(max, 1, {})"),
     "fraction": ("K", "from fractions import Fraction\nK = Fraction({})"),
     "path": ("FILE.name", "from pathlib import Path\nFILE = Path('{}')"),
+    "named like a seed": ("SEED_PERIOD", "SEED_PERIOD = {}"),
+    "whole dictionary": ("CONFIG['on'] * max(CONFIG.values())", "CONFIG = dict(on=1, k={})"),
+    "torch module": ("PAD.padding[0]", "PAD = torch.nn.ZeroPad1d({})"),
+    "set": ("max(K)", "K = {{1, 2, {}}}"),
+    "enumeration": ("E.K.value", "import enum\nclass E(enum.Enum):\n    K = {}"),
+    "slots": ("C.k", "class S:\n    __slots__ = ['k']\nC = S()\nC.k = {}"),
+    "decorated": ("period()", "@torch.no_grad()\ndef period():\n    return {}"),
+    "data frame": ("F.k[0]", "import pandas\nF = pandas.DataFrame(dict(k=[{}], name=['a']))"),
+    "by a computed name": ("globals()['k'.upper()]", "K = {}"),
+    "file": ("Path(NAME.lower()).read_text()", "from pathlib import Path\nNAME = 'K'\nPath('k').write_text('{}')"),
     "not a device": ("NUM_DEVICES", "NUM_DEVICES = {}"),
     "cached property": ("C().k", "K = {}\nclass C:\n    k = functools.cached_property(lambda self: K)"),
     "other module": ("my_config.K", "import my_config\nmy_config.K = {}"),
@@ -175,15 +186,47 @@ def test_a_constant_counts_as_the_run_has_read_it_and_not_as_it_is_later(period)
     assert seeds() == [[0, 1], [2]]
 
 
-def test_a_counter_of_one_class_does_not_hide_the_constants_of_another():
-    write("self.k", head="K = 10\nclass Counting(DPSGD):\n    def read(self): return K, self.calls", body=COPIES)
+@pytest.mark.parametrize("order", [(0, 1, 2), (1, 2, 0)])
+def test_a_constant_may_equal_a_seed_by_chance(order):
+    write("10 * K + 0 * LUCKY")
     module = importlib.import_module("my_lazy")
-    counting = module.Counting(module.ring(4))
-    constants = RunConstants(counting)
-    counting.calls = 1
-    constants.drop_changed()
-    first, module.K = module.make(), 20
-    assert RunConstants(first).hash() != RunConstants(module.make()).hash()
+    for module.K in (0, 1):
+        for module.LUCKY in order:
+            trained(module.LUCKY).save_run("a")
+    assert seeds() == [[0, 1, 2], [0, 1, 2]]
+
+
+def test_what_a_variant_draws_from_its_seed_is_no_difference_in_any_folder():
+    body = "def __init__(self, graph, seed):\n        super().__init__(graph)\n        self.k = 9 + seed * 7 % 5"
+    write("self.k", body=body)
+    module = importlib.import_module("my_lazy")
+    for seed, folder in enumerate("aab"):
+        trained(seed, module.Lazy(module.ring(4), seed)).save_run(folder)
+    assert call(pack, "--results", "a", "--add", "b").code == 0 and seeds() == [[0, 1, 2]]
+
+
+def test_a_device_is_no_difference():
+    write("10 + (WHERE is None)")
+    module = importlib.import_module("my_lazy")
+    for seed, module.WHERE in enumerate(["cpu", "cuda:1", torch.device("cuda")]):
+        trained(seed).save_run("a")
+    assert seeds() == [[0, 1, 2]]
+
+
+def test_a_run_that_cannot_be_hashed_is_not_pooled(capsys):
+    write("10 + (STREAM is None)", "STREAM = (k for k in range(3))")
+    for seed in range(2):
+        trained(seed).save_run("a")
+    assert seeds() == [[0], [1]] and capsys.readouterr().err.count("it can reach STREAM") == 2
+
+
+def test_a_list_that_a_run_consumes_is_no_log():
+    write("K.pop()")
+    module = importlib.import_module("my_lazy")
+    for seed, last in enumerate((8, 8, 9)):
+        module.K = [last] * 500
+        trained(seed).save_run("a")
+    assert seeds() == [[0, 1], [2]]
 
 
 def test_a_constant_of_the_model_counts():
@@ -194,8 +237,18 @@ def test_a_constant_of_the_model_counts():
     assert seeds() == [[0, 1], [2]]
 
 
-def test_seeds_logs_and_caches_are_no_constants():
-    write("LOG.append(t) or CACHE.setdefault(t, 10) + 0 * SEED", "LOG, CACHE = [], {}")
+@pytest.mark.parametrize(
+    ("logs", "head"),
+    [
+        ("LOG.append(t) or CACHE.setdefault(t, 10)", "LOG, CACHE = [], {}"),
+        ("LOG['steps'].append(t) or 10", "import collections\nLOG = collections.defaultdict(list)"),
+        ("COUNTS.add_(1)[0] * 0 + 10", "COUNTS = torch.zeros(4)"),
+        ("print(t, file=LOG) or 10", "import sys\nLOG = sys.__stderr__"),
+        ("Path('log').write_text(str(SEED * 100 + t)) * 0 + 10", "from pathlib import Path"),
+    ],
+)
+def test_seeds_logs_and_caches_are_no_constants(logs, head):
+    write(f"({logs}) + 0 * SEED", head)
     module = importlib.import_module("my_lazy")
     for module.SEED in range(3):
         trained(module.SEED).save_run("a")

@@ -7,9 +7,8 @@ import pytest
 import torch
 from torch import nn, optim
 
-from aldsgd import ALDSGD, DPSGD, Step, load, read_results, train
+from aldsgd import ALDSGD, DPSGD, MATCHA, Step, load, read_results, train
 from aldsgd.graphs import ring
-from aldsgd.records.store import RunStore
 
 
 def trained(seed, build="logistic", method=DPSGD, **settings):
@@ -89,17 +88,19 @@ def test_a_builder_may_seed_itself(tmp_path):
     assert read_results(tmp_path)["label"].nunique() == 1
 
 
-def test_new_seeds_join_those_of_version_0_9_unless_they_differ(tmp_path):
-    trained(0, network(nn.ReLU)).save_run(tmp_path / "new")
-    [run] = RunStore(tmp_path / "new").runs()
-    del run.config["model_source"], run.config["constants_source"], run.meta["extra"]["fingerprint"]
-    with RunStore(tmp_path).writer(run.config, {}) as writer:
-        rows = trained(0, network(nn.ReLU)).rows
-        writer.append([{name: row[name] for name in row if name in writer.columns} for row in rows])
-        writer.finish(run.meta["extra"])
-    for seed, activation in ((1, nn.ReLU), (2, nn.Tanh)):
-        trained(seed, network(activation)).save_run(tmp_path)
-    assert sorted(read_results(tmp_path).groupby("label")["seed"].unique().map(list)) == [[0, 1], [2]]
+def test_a_run_of_built_in_parts_has_no_hash_of_code():
+    assert not [name for name in trained(0).as_run().config if name.endswith("_source")]
+
+
+def test_the_seeds_of_a_variant_on_a_random_base_algorithm_are_one_configuration(tmp_path):
+    class Soft(ALDSGD):
+        def loss_leader(self, table):
+            return (-table.losses).softmax(dim=1)
+
+    method = Soft(MATCHA(ring(4), 0.5))
+    for seed in range(3):
+        train(method, "logistic", load("digits").subset(64, 16), epochs=1, batch=2, seed=seed).save_run(tmp_path)
+    assert read_results(tmp_path)["label"].nunique() == 1
 
 
 def test_new_seeds_join_those_from_before_an_argument_was_added(tmp_path):

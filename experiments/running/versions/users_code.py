@@ -1,7 +1,6 @@
 """The source of the user's code, which is an edit or a ``module:NAME``, and the files that it reads."""
 
 import ast
-import hashlib
 import inspect
 import json
 import os
@@ -9,9 +8,8 @@ import re
 import sys
 import sysconfig
 from collections.abc import Collection, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import cache, lru_cache
+from functools import cache
 from importlib.machinery import PathFinder
 from importlib.metadata import PathDistribution
 from pathlib import Path
@@ -27,7 +25,7 @@ from aldsgd.tracking import module_state, opened_files, source
 from aldsgd.tracking.certified import edits, file_of
 from aldsgd.tracking.imports import folders_with, imported_files, packages_around
 from aldsgd.tracking.loaded_values import LoadedValues
-from aldsgd.tracking.opened_files import Read
+from aldsgd.tracking.opened_files import Read, hash_of_file
 from aldsgd.tracking.syntax import syntax_hash, syntax_nodes
 from aldsgd.tracking.users_modules import OURS, imported, of_the_user
 
@@ -232,13 +230,4 @@ def _mentioned_files(modules: Mapping[Path, bytes]) -> Iterator[Read]:
 
 
 def _hash_of(path: str) -> str:
-    if path.endswith(".py") and source.exists(path):
-        return syntax_hash(source.read(path))
-    return _hash_of_bytes(path, opened_files.stamp(path)) if os.path.isfile(path) else "absent"
-
-
-@lru_cache(maxsize=1024)
-def _hash_of_bytes(path: str, _stamp: object) -> str:
-    with suppress(OSError), open(path, "rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()[:16]
-    return "unreadable"
+    return syntax_hash(source.read(path)) if path.endswith(".py") and source.exists(path) else hash_of_file(path)
