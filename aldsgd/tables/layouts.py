@@ -7,7 +7,7 @@ from typing import Any
 
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Table, holds_text, is_heading
-from aldsgd.tables.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph, printable
+from aldsgd.tables.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph
 
 
 def _marked_up_cells(line: list[str]) -> list[str]:
@@ -44,30 +44,13 @@ def to_markdown(table: Table, title: str = "") -> str:
     return "\n".join([heading + caption, "", *rows, *notes])
 
 
-def _with_name_columns(table: Table) -> Any:
-    """Return the rows, without those that only name a block.
-
-    Added columns give each row's ``block``, and the names that a reader sees if these differ from the stored ones.
-    """
-    import pandas as pd
-
-    rows, shown = table.rows, pd.DataFrame(table.text[1:], table.rows.index, table.rows.columns)
+def _with_blocks(table: Table) -> Any:
+    """Return the rows, without those that only name a block. A last column gives each row's ``block`` instead."""
+    rows = table.rows
     headings = rows.apply(lambda line: isinstance(line.iloc[0], str) and is_heading(line.tolist()), axis=1)
-    names = "method" if "method" in rows else rows.columns[0]
-    if (shown[names] != rows[names].map(str).map(printable))[~headings].any():
-        rows = rows.assign(shown_name=shown[names])
     if headings.any():
-        block, shown_block = (each.iloc[:, 0].where(headings).str[2:-2].ffill().fillna("") for each in (rows, shown))
-        rows = rows.assign(shown_block=shown_block) if (block != shown_block).any() else rows
-        rows = rows.assign(block=block)
+        rows = rows.assign(block=rows.iloc[:, 0].where(headings).str[2:-2].ffill().fillna(""))
     return rows[~headings]
-
-
-def _comment(table: Table) -> str:
-    """Return the caption, followed by the headings that a reader sees in place of the names of columns."""
-    renamed = [f"{title} is shown as {table.shown[title]}" for title in table.rows if title in table.shown]
-    caption = f"{table.caption} {table.notes}" if table.notes else table.caption
-    return f"{caption} Columns: {'; '.join(renamed)}." if renamed else caption
 
 
 def _text_beside(cell: Cell | str) -> Any:
@@ -88,7 +71,7 @@ def to_csv(table: Table) -> str:
     import pandas as pd
 
     columns: dict[str, list] = {}
-    for name, cells in _with_name_columns(table).items():
+    for name, cells in _with_blocks(table).items():
         values = [cell.value if isinstance(cell, Cell) else cell for cell in cells]
         if any(isinstance(cell, Estimate) for cell in cells):
             for part in ("mean", "low", "high", "n"):
@@ -102,7 +85,7 @@ def to_csv(table: Table) -> str:
     text = frame.to_csv(index=False, lineterminator="\n")
     if "#" in text or ";" in text:  # between quotes, they begin no comment and separate no cells
         text = frame.to_csv(index=False, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC)
-    return f"# {escape_comment(_comment(table))}\n{text}".rstrip("\n")
+    return f"# {escape_comment(f'{table.caption} {table.notes}'.strip())}\n{text}".rstrip("\n")
 
 
 def written(value: Any) -> Any:

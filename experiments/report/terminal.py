@@ -11,7 +11,7 @@ from aldsgd.tables.escaping import printable
 from aldsgd.tables.panels import Extent, split_columns
 
 #: What is shown of a table that compares methods, each the first column of that kind.
-SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\bless .*", r"(logical )?MB")
+SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\bminus .*", r"MB( sent)?")
 #: Columns are not narrowed below this; it holds a difference, its interval and its verdict.
 NARROWEST = 24
 GAP = "  "
@@ -25,7 +25,7 @@ def to_terminal(table: Table, width: int | None = None) -> str:
     Unless the table is concise already, only its main columns and the first sentence of its caption are shown.
     """
     width = width or shutil.get_terminal_size().columns
-    columns = [list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)]
+    columns = [list(column) for column in zip(*table.text, strict=True)]
     if table.is_markdown:  # a link's address is of no use here, and is longer than a column
         columns = [[LINK.sub(r"\1", cell) for cell in column] for column in columns]
     paragraphs = [table.caption, table.notes] if table.notes else [table.caption]
@@ -33,7 +33,6 @@ def to_terminal(table: Table, width: int | None = None) -> str:
     if not table.concise:
         columns, notes = summary(columns), [fill(NOTE, width)]
         caption = shorten(printable(table.caption).partition(". ")[0], width, placeholder=" ...")
-    columns = [[printable(table.heading(title)), *cells] for title, *cells in columns]
     heading = [fill(printable(table.title), width)] if table.title else []
     return "\n\n".join([*heading, caption, *panels(columns, width), *notes])
 

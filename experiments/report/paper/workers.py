@@ -9,12 +9,9 @@ from typing import Any
 import pandas as pd
 
 from aldsgd.logs import METHOD, RUN, final_values, last_epoch, mark_borrowed, paired_gains
-from aldsgd.records.runs import Run
-from aldsgd.tables.cells import WORKER_COLUMNS, Cell, Table
+from aldsgd.tables.cells import WORKER_COLUMNS, Table
 from aldsgd.tables.means import ACCURACY, GAIN, Column, Line, describe_seeds, mean_lines, table_of_lines
 from aldsgd.tables.setting import block_names, describe_comparisons, describe_setting, listed, span
-from experiments.report.paper import wording
-from experiments.study.results import Measure, Results, Row
 
 #: The heading of a gain -> the column that it is a difference of.
 GAINS = {"gain, mean": "mean", "gain, worst": "worst"}
@@ -67,38 +64,3 @@ def workers_table(log: pd.DataFrame) -> Table:
     """Return the final accuracy of each worker, their mean and the worst, and the gains over the baseline."""
     runs, columns = with_workers(log)
     return paper_table("Final accuracy", log, method_lines(with_gains(runs), columns), WORKERS, OVER_BASE)
-
-
-SUBJECT = f"Final test accuracy (%): the mean over workers, and the worst worker of each run. {WORKER_COLUMNS}"
-#: The accuracies that the paper's tables show, in percent and with its gain. Add "averaged" for the averaged model.
-ACCURACIES = ("mean", "worst")
-
-
-def one_worker(worker: int) -> Measure:
-    """Return the measure of one worker's final test accuracy."""
-
-    def accuracy(run: Run) -> float:
-        return run.ends("test_accuracy")[worker]
-
-    return accuracy
-
-
-def gain_cells(row: Row, baseline: Row | None) -> dict[str, Cell | str]:
-    """Return a row's gains over a baseline, which are blank if there is none."""
-    return {f"gain, {name}": wording.difference(row.minus(baseline, name)) if baseline else "" for name in ACCURACIES}
-
-
-def result_cells(results: Results, row: Row) -> dict[str, Cell | str]:
-    """Return a row's final accuracies, and their gains over its baseline."""
-    accuracies = {name: wording.estimate(row.interval(name)) for name in ACCURACIES}
-    return accuracies | gain_cells(row, results.baseline_of(row))
-
-
-def worker_line(results: Results, row: Row) -> wording.Line:
-    """Return a line of the tables of ``final_accuracy``, ``main_result`` and ``baseline_audit``.
-
-    A further column is one more entry, such as ``"consensus": mean_only(row.interval("consensus"))`` with ``mean_only``
-    from ``aldsgd.tables.cells``. ``experiments.study.measures.VALUES`` has the names of the measures.
-    """
-    workers = {str(worker): wording.estimate(row.interval(one_worker(worker))) for worker in range(row.config.workers)}
-    return {**wording.row_head(row), **workers, **result_cells(results, row)}
