@@ -43,7 +43,7 @@ class Table(NamedTuple):
         concise: Whether a terminal shows all columns and the whole caption, instead of a summary.
         title: A few words that distinguish the table from others; empty if its caption begins with its name.
         is_markdown: Whether links, code and bold type are markup. Otherwise all is plain text, as a user's names are.
-        to_plot: The headings of the columns that the general figure shows. By default, it shows the first ones with intervals.
+        to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
         secondary: The columns that are left out, like those of single workers, in one column of a two-column page.
         notes: Details that stand below the table, so that its caption can be short.
         rule_above: The index of a row that LaTeX separates from the earlier ones by a rule.
