@@ -12,10 +12,10 @@ from scipy import stats
 import paper_tables
 from aldsgd.support.errors import ConfigError
 from experiments import main_result, replication
-from experiments.report.paper.main_result import DISCONNECTED
 from experiments.shared.setups.paper import islands
 from figures import all as all_figures
 from tests.helpers.made_up_runs import write_run
+from tests.helpers.pages import snippets_of
 from tests.helpers.studies import run_study
 
 ROOT = Path(__file__).parents[2]
@@ -58,7 +58,7 @@ def verdicts_from_csvs(root):
 
 def check_printed_verdicts(root):
     reproduces, source, gain, mean_gain = verdicts_from_csvs(root)
-    printed = "\n".join(main_result.STUDY.verdicts(main_result.STUDY.load(root, "paper", seeds=[0])))
+    printed = "\n".join(main_result.STUDY.verdicts(main_result.STUDY.load_log([root], "paper", seeds=[0])))
     assert f"Does the result reproduce? {reproduces}." in printed
     assert f"Where does the gain come from? {source}" in printed
     numbers = re.search(r"baseline is (\S+) points for the worst worker .* and (\S+) for the mean", printed).groups()
@@ -155,14 +155,24 @@ def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_pat
     assert re.search(r"\| AL-DSGD on authors' D-PSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
     assert re.search(r"announced gain .* \+2\.1 \| +\+5\.8 \|", after)
     assert re.search(r"their code.* 86\.8 \| 91\.7 .* 90\.5 ", after)
-    assert Path("my_figures/main_result_paper.png").is_file()
+    assert Path("my_figures/main_result.paper.png").is_file()
     assert "reproduce?" not in run_study(main_result, "--preset", "paper", "--lambda-n", "0.1").out
+
+
+def test_the_listing_recomputes_the_headline_from_the_log(monkeypatch, capsys):
+    (code,) = [each.code for each in snippets_of(Path("results/README.md")) if getattr(each, "name", "") == "headline"]
+    monkeypatch.chdir(ROOT)
+    exec(code, {})  # listing: headline in results/README.md
+    gain = capsys.readouterr().out.strip()
+    assert len(code.splitlines()) <= 10 and "aldsgd" not in code and "±" in gain
+    assert gain == str(paper_tables.table("main_result.paper").cell("AL-DSGD on authors' D-PSGD", "gain, worst"))
+    assert f"-->{gain}<!--" in (ROOT / "README.md").read_text(encoding="utf-8")
 
 
 def test_the_runs_and_the_marked_workers_are_the_preregistered_ones():
     page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
     assert {name: config.key for name, config in CONFIGS.items()} == KEYS and all(key in page for key in KEYS.values())
-    assert list(DISCONNECTED) in islands(CONFIGS["baseline"].record())
+    assert list(main_result.DISCONNECTED) in islands(CONFIGS["baseline"].record())
     assert len(islands(CONFIGS["control"].record())) == 1
 
 
@@ -215,7 +225,7 @@ def test_the_replication_agrees_with_scipy_and_holm(tmp_path, t_values, expected
 
 def test_both_names_of_the_main_result_give_their_own_table():
     assert "announced gain" in paper_tables.render("main_result", ROOT / "results")
-    assert "what rotation adds, without leaders" in paper_tables.render("published", ROOT / "results")
+    assert "what rotation adds, without leaders" in paper_tables.render("main_result_extended", ROOT / "results")
 
 
 def test_a_preset_can_be_appended_to_the_name_of_the_table():
@@ -241,5 +251,5 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
 
 
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():
-    printed = paper_tables.render("published.paper", ROOT / "results")
+    printed = paper_tables.render("main_result_extended.paper", ROOT / "results")
     assert "`python -m experiments.main_result --preset paper --details --data DIR`" in printed

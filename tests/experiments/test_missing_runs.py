@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from experiments.report.paper.effect import effect_table
 
 import paper_tables
-from experiments import ablation, main_result, sparsity
+from experiments import main_result, sparsity
+from experiments.report.effect import effect_table
 from experiments.report.layouts import join_tables
 from experiments.report.rerun import rerun_table
 from experiments.running.configuration import RunConfig
@@ -44,13 +44,15 @@ def test_a_complete_table_and_a_table_that_lacks_only_one_seed(tmp_path):
     assert "missing" not in sparsity.STUDY.recorded_table(tmp_path / "all", "smoke").caption
 
 
-def test_the_command_says_how_to_complete_a_table_and_one_that_it_leaves_out(tmp_path, capsys):
+def test_the_command_says_how_to_complete_a_table(tmp_path, capsys):
     record_first(main_result.STUDY, tmp_path, -1)
-    record_first(ablation.STUDY, tmp_path, 3)
     assert paper_tables.main(["--paper", "--results", str(tmp_path), "--out", str(tmp_path / "all.tex")]) == 0
     said = " ".join(capsys.readouterr().err.split())
     assert "main_result is incomplete. Not recorded yet at preset smoke: 1 run. Training takes" in said
-    assert "paper_ablation is left out." in said and f"ablation --preset smoke --results {tmp_path}" in said
+    assert f"main_result --preset smoke --results {tmp_path}" in said
+    assert paper_tables.main(["--table", "sparsity.cpu", "--results", str(tmp_path)]) == 2
+    said = capsys.readouterr().err
+    assert said.count("\n") == 1 and "Training takes" in said and "sparsity --preset cpu --data DIR" in said
 
 
 def test_the_effect_of_a_setting_counts_the_runs_of_the_rows_that_it_leaves_out(tmp_path):
@@ -72,9 +74,9 @@ def test_the_figures_and_the_page_count_as_show_does(tmp_path, capsys):
     for name, options in (("figures", ["--only", "sparsity"]), ("page", ["--page"])):
         assert figures_main([*options, "--results", str(runs), "--out", str(out / name)]) == 0
         assert f"Not recorded yet at preset smoke: {planned - 20} runs." in " ".join(capsys.readouterr().err.split())
-    figures = "show/paper_sparsity_smoke", "figures/paper_sparsity.smoke", "page/paper_sparsity.smoke"
+    figures = "show/paper_sparsity.smoke", "figures/paper_sparsity.smoke", "page/paper_sparsity.smoke"
     captions = [f"{figure}.caption.{kind}" for figure in figures for kind in ("txt", "tex")]
-    for name in (*captions, "show/paper_sparsity_smoke.tex", "page/index.html", "page/tables.tex"):
+    for name in (*captions, "show/paper_sparsity.smoke.tex", "page/index.html", "page/tables.tex"):
         assert f"{planned - 20} of {planned} planned runs" in (out / name).read_text(encoding="utf-8"), name
 
 

@@ -18,8 +18,8 @@ from experiments.running.options import Execution
 from experiments.settings import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
 from experiments.studies.extended import main_result as extended
+from experiments.study.catalogue import load_log
 from experiments.study.changed import changed_experiments
-from experiments.study.results import Results
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -74,11 +74,13 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
     assert ended.code == 0 and "CIFAR-10" in ended.out and "D-PSGD" in ended.out, ended.err
     presets = re.findall(r"^Preset (\w+):", ended.out, re.MULTILINE)
-    incomplete = [preset for preset in presets if script.STUDY.load(ROOT / "results", preset).num_missing]
+    incomplete = [
+        preset for preset in presets if load_log(script.STUDY.name, ROOT / "results", preset).missing_runs.any()
+    ]
     assert presets and re.findall(r"Not recorded yet at preset (\w+)", ended.out) == incomplete
     assert {path.suffix for path in tmp_path.glob("[!.]*")} == {".pdf", ".png", ".tex", ".txt", ".csv"}
     for preset in presets:
-        latex = (tmp_path / f"{script.STUDY.output}_{preset}.tex").read_text(encoding="utf-8")
+        latex = (tmp_path / f"{script.STUDY.output}.{preset}.tex").read_text(encoding="utf-8")
         assert rf"\label{{tab:{script.STUDY.output}}}" in latex
         assert latex.count(r"\toprule") == 1
     assert sorted((ROOT / "results").rglob("*")) == before
@@ -96,15 +98,15 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
     gain = stats.ttest_rel(ours.min(1), theirs.min(1)).confidence_interval()
 
     def line(script, block="n equal terms", method="AL-DSGD on D-PSGD"):
-        return line_of(script.STUDY.table(script.STUDY.load(tmp_path, "mid")), block, method)
+        return line_of(script.table(load_log(script.STUDY.name, tmp_path, "mid")), block, method)
 
     cells = line(final_accuracy)
     assert [cells[str(worker)].value.mean for worker in range(8)] == pytest.approx(ours.mean(0))
     assert (cells["mean"].value.mean, cells["worst"].value.mean) == pytest.approx((ours.mean(), ours.min(1).mean()))
     for cell in (
         cells["gain, worst"],
-        line(ablation, method="AL-DSGD")["gain, worst"],
-        line(sparsity, "Worst worker, on equal terms", "gain over D-PSGD")["degree 7 (53.8 %)"],
+        line(ablation)["gain, worst"],
+        line(sparsity, "Worst worker, on equal terms", "gain over D-PSGD")["7 edges (53.8 %)"],
     ):
         assert (cell.value.low, cell.value.high) == pytest.approx(tuple(gain))
 
@@ -114,7 +116,9 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
     assert cells["gain in average"].value.mean == pytest.approx((ours.min(1) - theirs.min(1)).mean() / 2)
 
     cells = line(communication)
-    assert (cells["MB in total"].value.mean, cells["MB to target"].value.mean) == pytest.approx((400, 300))
+    assert (cells["MB in total"].value.mean, cells["MB to first reach the target"].value.mean) == pytest.approx(
+        (400, 300)
+    )
     assert "MATCHA" not in set(communication.STUDY.recorded_table(tmp_path, "mid").rows["method"])
 
 
@@ -122,11 +126,13 @@ def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
     entries = [(label, 918273, config) for label, config in extended.configurations("paper", 918273)]
     for _, _, config in entries:
         write_run(tmp_path, config, [0.9] * 8)
-    write_experiment(tmp_path, "published", "paper", [(label, seed, c.record()) for label, seed, c in entries])
-    results = main_result.STUDY.load(tmp_path)
-    assert results.preset == "paper" and [list(row.runs) for row in results.rows[:3]] == [[918273]] * 3
-    assert "? No. With 1 seed" in main_result.STUDY.verdicts(results)[0]
-    assert "No verdict yet" in main_result.STUDY.verdicts_by_seed(results)[1]
+    write_experiment(
+        tmp_path, "main_result_extended", "paper", [(label, seed, c.record()) for label, seed, c in entries]
+    )
+    log = load_log("main_result", tmp_path)
+    assert set(log.preset) == {"paper"} and set(log.seed) == {918273} and log.key.nunique() >= 3
+    assert "? No. With 1 seed" in main_result.STUDY.verdicts(log)[0]
+    assert "No verdict yet" in main_result.STUDY.verdicts_by_seed(log)[1]
     assert "Does not reproduce" in paper_tables.render("claim_verdicts", tmp_path)
 
 
@@ -156,12 +162,12 @@ def test_listing_a_change_promises_no_training(here):
 
 def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
     out = run_study(convergence, "--methods", "dpsgd", "--results", ROOT / "results").out
-    assert "Changed" not in out and out.index("Setting:") < out.index("| D-PSGD") < out.index("On equal terms, D-PSGD")
+    assert "Changed" not in out and out.index("Setting:") < out.index("| D-PSGD") < out.index("On equal terms: D-PSGD")
 
 
 def test_other_seeds_get_other_files():
-    stems = {output.file_stem(sparsity.STUDY.output, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
-    assert stems == {"paper_sparsity_cpu", "paper_sparsity_cpu_seeds_0", "paper_sparsity_cpu_seeds_0_1"}
+    stems = {output.file_stem(sparsity.STUDY.output, "cpu", "", seeds) for seeds in ([], [0], [0, 1])}
+    assert stems == {"paper_sparsity.cpu", "paper_sparsity.cpu.seeds_0", "paper_sparsity.cpu.seeds_0_1"}
 
 
 def test_a_data_folder_that_does_not_exist_is_reported_before_any_time_is_announced(here):
@@ -176,14 +182,14 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
     out = run_study(sparsity).out
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
     assert "use --preset paper or mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
-    assert "degree 7 (53.8 %), as the authors compare:\n  missing" in run_study(sparsity, "--list").out
+    assert "53.8 % graphs, as the authors compare:\n  missing" in run_study(sparsity, "--list").out
 
 
 def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
     common = ("--preset", "smoke", "--seeds", "0", "--results", "mine", "--quiet")
     assert "what rotation adds" in run_study(main_result, *common, "--details").out
     listed = files(here / "mine" / "experiments")
-    assert len(read_experiment("mine", "published")["runs"]) == 4
+    assert len(read_experiment("mine", "main_result_extended")["runs"]) == 4
     assert run_study(main_result, *common, "--lr", "0.05", "--methods", "aldsgd").code == 0
     assert files(here / "mine" / "experiments") == listed
     changed = sorted(run.config["method"] for run in RunStore("mine").runs() if run.config["lr"] == 0.05)
@@ -270,9 +276,25 @@ def test_a_narrow_terminal_shows_every_cell():
     assert all(cell.strip("*") in text for line in table.text for cell in line)
 
 
-def test_the_readme_names_each_script_and_its_table():
+def test_the_readme_has_a_row_for_each_script():
     page = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
-    scripts = {script.STUDY.name: script for script in SIX}
-    for name, script in scripts.items():
-        (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name} " in line]
-        assert f"`{script.STUDY.output}`" in row
+    for script in SIX:
+        assert (
+            sum(line.startswith("|") and f"experiments.{script.STUDY.name} " in line for line in page.split("\n")) == 1
+        )
+
+
+@every_script
+@pytest.mark.parametrize("diverges", ["aldsgd", "dpsgd"])
+def test_a_diverged_seed_is_marked_and_leaves_no_mean_or_gain(script, diverges, tmp_path):
+    for run in script.STUDY.planned_runs("smoke"):
+        has_diverged = run.config.method == diverges and run.seed == 1
+        write_run(tmp_path, run.config, [0.125 if has_diverged else 0.5] * 8, diverged=has_diverged)
+    table = script.STUDY.recorded_table(tmp_path, "smoke")
+    cells = [cell for line in table.text[1:] for cell in line[1:]]
+    assert "1 of 2 diverged" in cells and "diverged" in table.caption
+    assert not [cell for cell in cells if re.search(r"\b(31\.2|18\.75|nan)|n = 1", cell)]  # the means with that seed
+
+
+def test_a_caption_names_every_hyperparameter():
+    assert "learning rate 0.4, batch size 16, momentum 0, weight decay 0.0005" in paper_tables.table("sparsity").caption

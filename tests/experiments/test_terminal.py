@@ -25,7 +25,15 @@ def terminal(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    "name", ["quickstart", "final_accuracy", "convergence", "sparsity", "degree_effect", "claim_verdicts"]
+    "name",
+    [
+        "quickstart",
+        "final_accuracy_extended",
+        "convergence_extended",
+        "sparsity_extended",
+        "degree_effect",
+        "claim_verdicts",
+    ],
 )
 def test_tables_fit(name):
     whole = named(name, RESULTS)

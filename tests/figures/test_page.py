@@ -8,6 +8,7 @@ import shutil
 import socket
 import subprocess
 import unicodedata
+from contextlib import suppress
 from pathlib import Path
 from urllib.parse import unquote, urlparse
 
@@ -17,18 +18,21 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.theory.setting import Setting
-from experiments import ablation, convergence, main_result
+from experiments import ablation, convergence, final_accuracy, main_result, sparsity
 from experiments.running.configuration import RunConfig
 from experiments.study.stored_trials import RecordedConfig
 from figures.all import main as figures_main
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS, run_study
+from tests.helpers.studies import PAPER_OUTPUTS, run_study
 
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 LAPTOP, PHONE = 1280, 360
+#: The page names the preset of each table and figure.
+OUTPUTS = ["main_result.paper", *(name if "." in name else f"{name}.mid" for name in PAPER_OUTPUTS[1:])]
 #: The tables that decide answers 3 and 5 come before those of their experiments.
+PAGE_TABLES = [*OUTPUTS[:3], "full_size_speed", *OUTPUTS[3:7], "full_size_bytes", *OUTPUTS[7:]]
 CELLS = "rows => rows.map(row => [...row.cells].map(cell => cell.textContent.trim()))"
 
 
@@ -136,7 +140,7 @@ def test_the_controls_and_the_folded_results_work_with_the_keyboard(ours, open_p
     assert page.locator(".state:visible").get_attribute("data-state") == "84.6/matcha/2"
     while page.evaluate("document.activeElement.tagName") not in ("SUMMARY", "BODY"):
         page.keyboard.press("Tab")
-    folded = page.locator('table[data-name="paper_final_accuracy"]')
+    folded = page.locator('table[data-name="paper_final_accuracy.mid"]')
     assert not folded.is_visible()
     page.keyboard.press("Enter")
     assert folded.is_visible()
@@ -149,10 +153,10 @@ def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page
     assert (
         page.locator("table[data-name]").count()
         == page.locator("pre").count()
-        == page.locator("a:text('CSV')").count() - len(PAPER_OUTPUTS)
+        == page.locator("a:text('CSV')").count() - len(OUTPUTS)
     )
     assert (ours / "tables.md").read_text(encoding="utf-8").count("**Table ") == len(PAGE_TABLES)
-    for name in PAPER_OUTPUTS:
+    for name in OUTPUTS:
         number = PAGE_TABLES.index(name) + 1
         table = paper_tables.table(name, ROOT / "results")
         expected = [[line[0].strip("*")] if line[0].startswith("**") else line for line in table.text]
@@ -177,7 +181,7 @@ def test_the_controls_and_the_folded_results_work_in_firefox(ours, tmp_path):
             firefox.find_element("css selector", f'input[value="{value}"]').click()
         (state,) = firefox.find_elements("css selector", ".state:not([hidden])")
         assert state.is_displayed() and state.get_attribute("data-state") == "53.8/matcha/3"
-        folded = firefox.find_element("css selector", 'table[data-name="paper_final_accuracy"]')
+        folded = firefox.find_element("css selector", 'table[data-name="paper_final_accuracy.mid"]')
         assert not folded.is_displayed()
         firefox.find_element("tag name", "summary").click()
         assert folded.is_displayed()
@@ -200,8 +204,8 @@ def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp
     printed = print_as_a_reader(page, pdf)
     assert page.locator("details[open]").count() == 0, "the screen shows what it showed before"
     images = subprocess.check_output(["pdfimages", "-list", pdf], text=True)
-    assert len(re.findall(r"(?m)^ *\d+ +\d+ image +1050 ", images)) == len(PAPER_OUTPUTS)  # 7 inches wide
-    for number, name in enumerate(PAPER_OUTPUTS, start=1):
+    assert len(re.findall(r"(?m)^ *\d+ +\d+ image +1050 ", images)) == len(OUTPUTS)  # 7 inches wide
+    for number, name in enumerate(OUTPUTS, start=1):
         assert f"Figure{number}." in printed and f"Table{number}." in printed
         for line in paper_tables.table(name, ROOT / "results").text:
             assert "".join("".join(line).split()).replace("**", "") in printed, (name, line)
@@ -226,12 +230,12 @@ def test_the_numbers_of_each_answer_are_in_the_tables_of_its_section(ours, open_
 
 
 def test_each_section_and_each_full_size_table_counts_the_missing_full_size_runs(ours, open_page):
-    page, full_size = open_page(ours), ablation.STUDY.load(ROOT / "results", "paper")
+    page, full_size = open_page(ours), pd.read_csv(ROOT / "results/ablation.paper.csv")
     sections = page.locator("section:has(.answer)").all_inner_texts()
     counted = [re.search(r"(\d+) of (\d+) planned runs", text) for text in sections]
     assert len(counted) == 6 and all(counted)
-    planned = sum(len(row.seeds) for row in full_size.rows)
-    assert counted[-1].groups() == (str(planned - len(full_size)), str(planned))
+    planned = len({run.config.key for run in ablation.STUDY.planned_runs("paper")})
+    assert counted[-1].groups() == (str(planned - full_size.key.nunique()), str(planned))
     for table in page.locator(".evidence").all():
         seeds = [int(row[2]) for row in table.locator("tbody tr").evaluate_all(CELLS)]
         count = f"{5 * len(seeds) - sum(seeds)} of {5 * len(seeds)} planned runs"
@@ -246,7 +250,7 @@ def test_the_page_has_each_limitation_of_the_readme(ours, open_page):
 
 
 def test_each_linked_csv_file_has_the_names_of_its_table(ours):
-    for name in PAPER_OUTPUTS:
+    for name in OUTPUTS:
         table, path = paper_tables.table(name, ROOT / "results"), ours / "page" / f"{name}.csv"
         stored, expected, block = pd.read_csv(path, comment="#"), [], ""
         for first, *_ in table.text[1:]:
@@ -254,8 +258,8 @@ def test_each_linked_csv_file_has_the_names_of_its_table(ours):
                 block = first.strip("*")
             else:
                 expected.append((block, first))
-        assert list(zip(stored.get("shown_block", stored["block"]), stored["shown_name"], strict=True)) == expected
-        assert all(heading in path.read_text(encoding="utf-8") for heading in table.text[0])
+        assert list(zip(stored["block"], stored["method"], strict=True)) == expected
+        assert all(heading in stored or f"{heading}, mean" in stored for heading in table.text[0])
 
 
 @pytest.mark.parametrize("width", [LAPTOP, PHONE])
@@ -266,7 +270,7 @@ def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours
     assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
     assert page.locator("figure img:visible").first.get_attribute("src").endswith(".phone.png") == (width == PHONE)
     files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
-    assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_FIGURES)
+    assert {path.stem for path in files if path.suffix == ".pdf"} == set(OUTPUTS)
     assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
 
 
@@ -286,8 +290,8 @@ def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_pa
     assert page.inner_text("h1") == f"Results in {mine.name}"
     assert not [path.name for path in out.rglob("*") if path.is_file() and tmp_path.name.encode() in path.read_bytes()]
     assert page.locator(".answer, .limitation, #explorer").count() == 0
-    assert "62.5" in page.inner_text('table[data-name="paper_convergence"]')
-    assert page.locator('table[data-name="names #1"] tbody th').all_text_contents() == AWKWARD_NAMES
+    assert "62.5" in page.inner_text('table[data-name="paper_convergence.smoke"]')
+    assert page.locator('table[data-name="names #1.cpu"] tbody th').all_text_contents() == AWKWARD_NAMES
     assert len(page.locator('table[data-name="other_runs"] tbody tr').evaluate_all(CELLS)) == 1
     assert [local_file(url, out) for url in page.evaluate("[...document.links].map(link => link.href)")]
 
@@ -300,11 +304,11 @@ def test_a_page_replaces_the_earlier_one_and_prints_64_workers_without_a_path(tm
     write_experiment(first, "secret", "cpu", [("mine", 0, config.record())])
     write_run(second, RunConfig(method="dpsgd", epochs=4, workers=64, graph="ring"), [0.75] * 63 + [0.25])
     assert figures_main(["--page", "--results", str(first)]) == 0
-    for name in ("notes.txt", "page/secret.tex"):
+    for name in ("notes.txt", "page/secret.cpu.tex"):
         (out / name).write_text("mine")
     assert figures_main(["--page", "--results", str(second)]) == 0
 
-    assert [path.relative_to(out).as_posix() for path in out.rglob("secret*")] == ["page/secret.tex"]
+    assert [path.relative_to(out).as_posix() for path in out.rglob("secret*")] == ["page/secret.cpu.tex"]
     assert (out / "notes.txt").exists() and not Path("my_figures/paper").exists()
     assert pd.read_csv(out / "page/other_runs.csv", comment="#")["63"].tolist() == [25.0]
     page = open_page(out)
@@ -391,3 +395,41 @@ def test_a_users_page_has_placeholders_for_the_folders_of_their_files(is_absolut
     command = next(command for command in commands if "--graph file:PATH/TO/ring.txt" in command)
     shown = run_study(main_result, *shlex.split(command.replace("PATH/TO", str(private)))[3:])
     assert shown.code == 0 and "| D-PSGD" in shown.out and "Not recorded" not in shown.out, shown.err
+
+
+def page_of(folder, open_page):
+    assert figures_main(["--page", "--results", str(folder), "--out", str(folder.parent / "page")]) == 0
+    return open_page(folder.parent / "page")
+
+
+@pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
+def test_a_page_has_the_scripts_that_were_run_and_begins_each_with_its_warnings(tmp_path, open_page):
+    for script in (final_accuracy, sparsity):  # three others have only runs of these
+        for run in script.STUDY.planned_runs("smoke"):
+            has_diverged = run.config.method == "matcha" and run.seed == 1
+            write_run(tmp_path / "mine", run.config, [0.5] * 8, diverged=has_diverged)
+        assert run_study(script, "--preset", "smoke", "--results", tmp_path / "mine").code == 0
+    page = page_of(tmp_path / "mine", open_page)
+    names = page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)")
+    assert names == ["paper_final_accuracy.smoke", "paper_sparsity.smoke"]
+    for section in page.locator("section").all():
+        smoke, diverged = section.locator("h2 + .warning, h2 + .warning + .warning").all_inner_texts()
+        assert "no conclusion may be drawn" in smoke and "MATCHA" in diverged
+        assert "1 of 2 diverged" in section.locator("td").all_inner_texts()
+        assert "replace PATH/TO by" in section.locator("pre + .needs").inner_text()
+
+
+@pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
+def test_an_interrupted_command_with_a_changed_setting_has_its_section(tmp_path, monkeypatch, open_page):
+    def train_some(*_, **__):
+        for run in final_accuracy.STUDY.planned_runs("smoke", overrides={"p1": 0.4})[:3]:
+            write_run(tmp_path / "mine", run.config, [0.5] * 8)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr("experiments.running.runner.train_missing", train_some)
+    with suppress(KeyboardInterrupt):
+        run_study(final_accuracy, "--preset", "smoke", "--lambda-n", 0.4, "--results", tmp_path / "mine")
+    page = page_of(tmp_path / "mine", open_page)
+    assert page.locator("section h2").all_inner_texts() == ["1. final_accuracy with --lambda-n 0.4"]
+    missing, planned = map(int, re.search(r"(\d+) of (\d+) planned runs", page.inner_text("section")).groups())
+    assert planned - missing == 3
