@@ -16,7 +16,6 @@ from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
-from aldsgd.tables.cells import Unit
 from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
 from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
@@ -353,10 +352,6 @@ class Results:
         return next(part for part in self.conditions if any(other is row for other in part.rows))
 
     # Describing the recorded rows.
-
-    @property
-    def unit(self) -> Unit:
-        return Unit.of([row.runs for row in self.rows])
 
     @property
     def labels(self) -> list[str]:

@@ -16,13 +16,13 @@ from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.tables.cells import Table
+from aldsgd.tables.setting import SCALES
 from aldsgd.tables.words import SPOKEN, listed
 from aldsgd.theory import records
 from aldsgd.theory.bounds import largest_window_step
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
 from aldsgd.theory.windows import WindowSearch
-from experiments.report.captions import PRESETS
 from experiments.report.paper.connectivity import schedule_of
 from experiments.report.paper.full_size import TRIALS
 from experiments.report.statements import (
@@ -76,7 +76,7 @@ def verdicts(root: Path, script: str) -> Table:
         "core)."
     )
     if record["preset"] == "smoke":
-        caption += f" {PRESETS['smoke']}"
+        caption += f" {SCALES['smoke']}"
     rows = []
     for problem in dict.fromkeys(one.on for one in statements):
         rows.append({"Statement": f"**{problem}**", "Verdict": "", "Measurement": ""})

@@ -23,8 +23,8 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.graphs import complete, paper_graph, paper_set
-from aldsgd.support.statistics import mean_interval
-from aldsgd.tables.cells import Cell, Estimate, Table, plus_minus
+from aldsgd.tables.cells import Cell, Table
+from aldsgd.tables.means import Column
 from aldsgd.theory import records
 from aldsgd.theory.leaders import README, dpsgd_schedule, matcha_schedule
 from aldsgd.theory.orders import CORE, Leading
@@ -256,16 +256,14 @@ def found_rare_class(root: Path) -> Table:
         rows.append(
             {
                 "graph": graph if graph == "complete" else f"{graph} %",
-                **{f"{who} finds (%)": Cell(recall[who].mean(), "{:.1f}".format) for who in ("D-PSGD", "AL-DSGD")},
-                "difference (points)": Estimate(mean_interval(list(lost)), lambda i: plus_minus(i, "+")),
-                "on each data set": f"{lost.max():.1f} to {lost.min():.1f}",
+                **{f"{who}'s recall (%)": Cell(recall[who].mean(), "{:.1f}".format) for who in ("D-PSGD", "AL-DSGD")},
+                "difference (points)": Column(digits=2, interval=True, over="D-PSGD").of(lost),
+                "range over the data sets": f"{lost.max():.1f} to {lost.min():.1f}",
             }
         )
     count = sets["data_set"].nunique()
-    shown = {f"{who} finds (%)": f"{who}'s recall (%)" for who in ("D-PSGD", "AL-DSGD")}
-    shown["on each data set"] = "range over the data sets"
     caption = f"Recall of a rare class in logistic regression, on {count} synthetic data sets."
-    return Table.of(caption, rows, shown=shown)
+    return Table.of(caption, rows)
 
 
 #: Further tables by name.

@@ -59,10 +59,9 @@ def test_the_effect_of_a_setting_counts_the_runs_of_the_rows_that_it_leaves_out(
     study, selection = sparsity.STUDY, {"methods": ["dpsgd"]}
     planned = record_first(study, tmp_path, None, overrides=selection)
     record_first(study, tmp_path, 1, overrides=selection | {"lr": 0.123})
-    default, changed = (
-        study.load(tmp_path, "smoke", overrides=each) for each in (selection, selection | {"lr": 0.123})
-    )
-    assert f"{planned - 1} of {2 * planned} planned runs" in effect_table(make_sweep(default, [changed])).caption
+    default, changed = (study.plan("smoke", overrides=each) for each in (selection, selection | {"lr": 0.123}))
+    table = effect_table(make_sweep(default, [changed]).log([tmp_path]))
+    assert f"{planned - 1} of {2 * planned} planned runs" in table.caption
 
 
 @pytest.mark.long
