@@ -24,7 +24,7 @@ _WORKERS = {"worst": "worst worker's", "mean": "mean worker's", "all": "averaged
 _SHORT_TITLES = {
     "As the authors compare": "Authors'\ncomparison",
     "On equal terms": "Equal\nterms",
-    "On equal terms, without rotation": "Equal,\nno rotation",
+    "On equal terms, without rotation": "Equal,\none graph",
 }
 
 
