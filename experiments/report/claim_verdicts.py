@@ -1,5 +1,6 @@
 """The verdict on each claim for CLAIMS.md, and the answer to each experiment's question for the page."""
 
+import math
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
@@ -20,9 +21,10 @@ from experiments.report.paper.full_size import DivergedRun, FullSizeRuns
 from experiments.report.paper.full_size_curves import (
     BYTE_COMPARISONS,
     WHOLE_TRAINING,
-    costs_to_target,
+    compared_costs,
     judge_bytes,
     judge_speed,
+    mean_bytes,
 )
 from experiments.report.paper.rules import Verdict, signed
 from experiments.report.statements import REFUTED
@@ -219,10 +221,9 @@ def _answer_convergence(root: Path) -> str:
 
 def _answer_communication(root: Path) -> str:
     runs = FullSizeRuns.load(root)
-    costs = costs_to_target(runs, "sparse_on_matcha", stays=False)
-    ours, matcha = (each["logical_bytes"].mean(skipna=False) / 1e9 for each in costs)
+    ours, matcha = mean_bytes(compared_costs(runs)[0])[["sparse_on_matcha", "sparse_matcha"]] / 1e9
     first = f" On MATCHA, it first reaches that target after {ours:.0f} GB, against {matcha:.0f} GB."
-    return f"{judge_bytes(runs)}{'' if pd.isna(ours + matcha) else first}"
+    return f"{judge_bytes(runs)}{'' if math.isinf(ours + matcha) else first}"
 
 
 def _answer_ablation(root: Path) -> str:

@@ -10,11 +10,12 @@ from pathlib import Path
 import pandas as pd
 
 from aldsgd.logs import final_values, paired_gains
+from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import GAIN
 from experiments.report.paper import rules
-from experiments.report.paper.full_size import FURTHER_SEEDS, MAIN, FullSizeRuns
+from experiments.report.paper.full_size import FURTHER_SEEDS, FullSizeRuns
 from experiments.report.paper.full_size_curves import judge_bytes, judge_speed
 from experiments.report.paper.rules import Rules, Verdict
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
@@ -49,9 +50,10 @@ def dissent(runs: FullSizeRuns) -> str:
     if runs.devices_disagree:
         return "The further seeds differ from seed 0 by more than a pre-registered tolerance, and are left out."
     parts = runs, runs.only([0]), runs.only(FURTHER_SEEDS)
-    if not all(part.seeds(*MAIN) for part in parts) or runs.points["diverged"][runs.points["name"].isin(MAIN)].any():
+    try:
+        outcomes = {(rules.judge_reproduction(part).outcome, rules.judge_source(part).outcome) for part in parts}
+    except MissingRuns:
         return ""
-    outcomes = {(rules.judge_reproduction(part).outcome, rules.judge_source(part).outcome) for part in parts}
     return "The pre-registered verdicts on seed 0 and on the further seeds do not all agree." * (len(outcomes) > 1)
 
 

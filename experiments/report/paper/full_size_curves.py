@@ -29,32 +29,43 @@ BYTE_COMPARISONS = {
 }
 
 
-def costs_to_target(runs: FullSizeRuns, name: str, *, stays: bool) -> list[pd.DataFrame]:
-    """Return the epoch and the bytes at which each seed reaches the target, for AL-DSGD and for its base algorithm."""
-    base, reference = BYTE_COMPARISONS[name]
-    target, both = target_accuracy(runs.curves(reference)), runs.paired(name, base)
-    return [first_at_target(both.curves(each), target, stays=stays) for each in (name, base)]
+def _reach_targets(points: pd.DataFrame, *, stays: bool) -> pd.DataFrame:
+    """Return the epoch and the bytes at which each run reaches its own ``target``."""
+    return first_at_target(points.assign(above=points["mean"] - points["target"]), 0, "above", stays=stays)
 
 
-def _divide_costs(al_dsgd: pd.DataFrame, base: pd.DataFrame) -> float:
-    """Return the ratio of the mean bytes. NaN stands for a missed target, whose cost is infinite."""
-    ours, other = (costs["logical_bytes"].mean(skipna=False) for costs in (al_dsgd, base))
-    if math.isnan(ours):
-        return math.inf
-    return 0.0 if math.isnan(other) else round(ours / other, 2)
+def compared_costs(runs: FullSizeRuns) -> list[pd.DataFrame]:
+    """Return the cost of first reaching the target, and that of staying above it, for the runs that are compared."""
+    points = pd.concat(
+        runs.paired(name, base).curves(each).assign(target=target_accuracy(runs.curves(reference)))
+        for name, (base, reference) in BYTE_COMPARISONS.items()
+        for each in (name, base)
+    )
+    return [_reach_targets(points, stays=stays) for stays in (False, True)]
+
+
+def mean_bytes(costs: pd.DataFrame) -> pd.Series:
+    """Return the mean over the seeds of each name. A missed target has an infinite cost."""
+    return costs["logical_bytes"].fillna(math.inf).groupby(costs["name"]).mean()
+
+
+def _ratios(costs: pd.DataFrame) -> list[float]:
+    sent = mean_bytes(costs)
+    pairs = [(sent[name], sent[base]) for name, (base, _) in BYTE_COMPARISONS.items()]
+    return [ours if math.isinf(ours) else round(ours / base, 2) for ours, base in pairs]
 
 
 def judge_bytes(runs: FullSizeRuns) -> Verdict:
     """Compare AL-DSGD with its base algorithm. The curves are noisy, so a saving must hold for both measures."""
-    reach, stay = ([costs_to_target(runs, name, stays=stays) for name in BYTE_COMPARISONS] for stays in (False, True))
-    ratios = [_divide_costs(*costs) for costs in stay]
-    savings = sum(max(_divide_costs(*costs), ratio) < 1 for costs, ratio in zip(reach, ratios, strict=True))
+    reach, stay = compared_costs(runs)
+    ratios = _ratios(stay)
+    savings = sum(max(both) < 1 for both in zip(_ratios(reach), ratios, strict=True))
     ratio = " to ".join(f"{each:.2f}" for each in sorted({min(ratios), max(ratios)}))
     evidence = (
         f"AL-DSGD sends {ratio} times as many bytes as its base algorithm until its accuracy stays above a target."
     )
-    after_drop = drop_epochs(runs.points)[0] + TRIALS["baseline"].config.eval_every
-    if all(costs["epoch"].eq(after_drop).all() for pair in stay for costs in pair):
+    after_drop = drop_epochs(runs.log)[0] + TRIALS["baseline"].config.eval_every
+    if stay["epoch"].eq(after_drop).all():
         evidence += " All runs cross it when the learning rate drops, so other targets can rank them differently."
     return Verdict(f"It saves bytes in {savings} of {len(ratios)} comparisons" if savings else "No saving", evidence)
 
@@ -72,8 +83,12 @@ def judge_speed(runs: FullSizeRuns) -> Verdict:
 
 def shown_curves(root: Path) -> pd.DataFrame:
     """Return the evaluations on each ``level`` of graphs whose baseline is recorded, with its ``target``."""
-    points = FullSizeRuns.load(root).points
-    levels = [points[points["name"].isin(names)] for baseline, names in _SHOWN.items() if baseline in {*points["name"]}]
+    runs = FullSizeRuns.load(root)
+    levels = [
+        pd.concat(runs.recorded[name, seed] for name in names for seed in runs.seeds(name))
+        for baseline, names in _SHOWN.items()
+        if runs.seeds(baseline)
+    ]
     if not levels:
         raise MissingRuns("the full-size curves need the runs of main_result or final_accuracy at preset paper")
     shown = pd.concat(level.assign(target=target_accuracy(level)) for level in levels)
@@ -103,8 +118,7 @@ def curves_table(root: Path) -> Table:
     runs[list(models)] = by_run[list(models.values())].mean()
     runs["training loss"] = FullSizeRuns.load(root).log.groupby("key")["train_loss"].mean()
     for heading, stays in {"GB to reach": False, "GB to stay": True}.items():
-        costs = first_at_target(points.assign(above=points["mean"] - points["target"]), 0, "above", stays=stays)
-        runs[heading] = costs.set_index("key")["logical_bytes"]
+        runs[heading] = _reach_targets(points, stays=stays).set_index("key")["logical_bytes"]
     gigabytes = Column(1e-9, digits=0, is_cost=runs["target"].notna().all())
     columns = dict.fromkeys(models, ACCURACY) | {"training loss": Column(digits=3)}
     subject = (

@@ -158,9 +158,9 @@ def judge_predicted_gains(runs: FullSizeRuns) -> Verdict:
 
 
 def judge_device(runs: FullSizeRuns) -> Verdict:
-    every, differences = runs.everything, {}
-    on_gpu = replace(runs, points=every[every["seed"].isin(FURTHER_SEEDS) & every["device"].ne("cpu")])
-    on_cpu = replace(runs, points=every[every["seed"].eq(0) & every["device"].eq("cpu")])
+    is_cpu, differences = {run: points["device"].iloc[0] == "cpu" for run, points in runs.recorded.items()}, {}
+    on_gpu = replace(runs, used=[run for run in runs.only(FURTHER_SEEDS).used if not is_cpu[run]])
+    on_cpu = replace(runs, used=[run for run in runs.only([0]).used if is_cpu[run]])
     for name, text in zip(MAIN, ("the baseline", "AL-DSGD", "the control"), strict=True):
         if on_gpu.seeds(name) and on_cpu.seeds(name):
             differences[text] = on_gpu.accuracy(name).mean() - on_cpu.accuracy(name).mean()
