@@ -42,6 +42,7 @@ LAYERS = [
     ["aldsgd.plots"],
     ["aldsgd.tuning"],
     ["experiments.running"],
+    ["experiments.settings"],
     ["experiments.shared"],
     ["experiments.study"],
     ["experiments.report"],
@@ -143,8 +144,8 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}
-    with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def draw\(|draw = )", text)]
-    assert drawing == {"figures.quickstart", *(f"figures.{path.parent.name}.{path.stem}" for path in with_draw)}
+    with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def (draw|plot)\(|draw = )", text)]
+    assert drawing == {"figures.compare", *(f"figures.{path.parent.name}.{path.stem}" for path in with_draw)}
 
 
 def test_no_script_is_imported_except_through_the_registry():
@@ -158,7 +159,7 @@ def test_no_script_is_imported_except_through_the_registry():
 def test_the_top_level_of_experiments_stays_short():
     own_studies = {f"{script.name}.py" for script in registry().values() if not script.registered}
     entries = {path.name for path in (ROOT / "experiments").iterdir() if not path.name.startswith(".")}
-    assert len(entries - own_studies - {"__pycache__"}) <= 27
+    assert len(entries - own_studies - {"__pycache__"}) <= 28
 
 
 def test_the_subfolders_of_the_figures_are_imported_only_by_name():

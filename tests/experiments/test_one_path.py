@@ -123,7 +123,7 @@ def test_the_settings_of_a_single_run_apply_to_every_row():
     ended = run_study(main_result, *SMOKE, *options)
     assert ended.code == 0 and "--preset paper without --batch" in ended.out, ended.err
     assert [settings.items() <= run.config.items() for run in RunStore("mine").runs()] == [True] * 5
-    assert "disconnects no worker" in next(Path("mine").glob("*.caption.txt")).read_text(encoding="utf-8")
+    assert "disconnects" not in next(Path("mine").glob("*.caption.txt")).read_text(encoding="utf-8")
     assert "need not hold on CIFAR" in ended.out and "announced" not in ended.out and "third party" not in ended.out
     assert run_study(sparsity, "--graph", "ring").refused
 
@@ -145,7 +145,11 @@ def test_a_study_of_configurations_lists_its_runs_and_writes_its_files(monkeypat
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("path", sorted(ROOT.glob("experiments/[a-z]*.py")), ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "path",
+    sorted({*ROOT.glob("experiments/[a-z]*.py")} - {ROOT / "experiments/settings.py"}),
+    ids=lambda path: path.stem,
+)
 def test_a_script_can_be_started_by_its_path(path):
     done = subprocess.run([sys.executable, "-E", path, "--help"], capture_output=True, text=True)
     assert done.returncode == 0 and done.stdout.startswith("usage:"), done.stderr

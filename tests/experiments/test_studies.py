@@ -30,7 +30,8 @@ above zero.
 Topic: Learning rates: is a larger one better?
 """
 
-from experiments.report.columns import ENDS, Column, by_label
+from aldsgd.tables.paired import Measure
+from experiments.report.study_table import ENDS, by_label, versus
 from experiments.shared.scales import SMALL, Entry, method
 from experiments.running.script import script
 
@@ -41,7 +42,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return [(f"lr {lr:g}", base.but(lr=lr)) for lr in (0.1, 0.2)]
 
 
-table = by_label([*ENDS, Column.less("mean, minus at 0.1", lambda line: line.results.select(lr=0.1), "mean")])
+table = by_label([*ENDS, Measure("mean, minus at 0.1", "mean", versus(lr=0.1))])
 
 if __name__ == "__main__":
     script(__file__, __doc__, configurations, table=table)
