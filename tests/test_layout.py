@@ -144,7 +144,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}
-    with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def (draw|plot)\(|draw = )", text)]
+    with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def (draw|plot)\(|(draw|plot) = )", text)]
     assert drawing == {"figures.compare", *(f"figures.{path.parent.name}.{path.stem}" for path in with_draw)}
 
 

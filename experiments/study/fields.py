@@ -1,28 +1,12 @@
-"""The fields of a run's recorded configuration: which exist, and which belong to the method or to its condition."""
+"""The fields of a run's recorded configuration: which belong to the method or to its condition."""
 
-from collections.abc import Collection, Mapping
-from difflib import get_close_matches
+from collections.abc import Mapping
 from typing import Any
 
-from aldsgd.support.errors import ConfigError
-from baselines.discovery import METHODS, method_fields, options_of
+from baselines.discovery import method_fields
 from experiments.running.configuration import NAMES
 
 Record = Mapping[str, Any]
-#: What describes a row of a table, beside the fields of its runs.
-ROW_FIELDS = ("label", "comparison", "variant", "family")
-STANDARD_FIELDS = frozenset({*ROW_FIELDS, *NAMES, "method_source", "model_source", "data_source"})
-STANDARD_FIELDS |= options_of(METHODS.of_paper)
-
-
-def check_field(name: str, records: Collection[Record]) -> None:
-    """Raise ConfigError if ``name`` is neither a standard field nor an option of the methods in these records."""
-    if name in STANDARD_FIELDS or not records or any(name in record for record in records):
-        return
-    known = STANDARD_FIELDS.union(*records, options_of(METHODS), *map(method_fields, records))
-    if name not in known:
-        similar = get_close_matches(name, known, 1)
-        raise ConfigError(f"runs have no field {name!r}" + (f"; did you mean {similar[0]!r}?" if similar else ""))
 
 
 def own_fields(record: Record) -> set[str]:

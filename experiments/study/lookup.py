@@ -8,11 +8,9 @@ from typing import Any
 
 from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
-from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from experiments.running.configuration import Planned, RunConfig
-from experiments.shared.trials import Trial, equivalent_configs
-from experiments.study.results import Row
+from experiments.shared.trials import equivalent_configs
 
 _REMEMBERED: ContextVar[dict[Hashable, Any] | None] = ContextVar("remembered", default=None)
 
@@ -68,29 +66,6 @@ def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
             config = equivalent_configs(config)[keys_of(config).index(run.key)]
         resolved.append((label, seed, config))
     return resolved
-
-
-def load_rows(
-    planned: Sequence[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str], extra_seeds: Sequence[int] = ()
-) -> list[Row]:
-    """Return a row for each (trial, seeds). Runs of ``extra_seeds`` are used if they exist, and never missed.
-
-    A row is borrowed if any of its runs is not in the first folder. Raises ConfigError for runs on different copies of
-    a dataset.
-    """
-    wanted = [(index, seed) for index, (_, seeds) in enumerate(planned) for seed in sorted({*seeds, *extra_seeds})]
-    runs = find_runs([planned[index][0].config.but(seed=seed) for index, seed in wanted], folders)
-    check_same_data(filter(None, runs), "remove those of one copy, and train them again")
-    runs_by_row: list[dict[int, Run]] = [{} for _ in planned]
-    for (index, seed), run in zip(wanted, runs, strict=True):
-        if run is not None:
-            runs_by_row[index][seed] = run
-    keys = {run.key for run in runs if run is not None}
-    borrowed = keys - RunStore(folders[0]).found(keys).keys() if folders[1:] else set()
-    return [
-        Row(trial, seeds, row_runs, borrowed=any(run.key in borrowed for run in row_runs.values()))
-        for (trial, seeds), row_runs in zip(planned, runs_by_row, strict=True)
-    ]
 
 
 def list_entries(folder: Path | str, names: Iterable[str], preset: str) -> list[dict]:
