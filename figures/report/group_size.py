@@ -90,7 +90,7 @@ def draw(ends: pd.DataFrame) -> Figure:
                 "linestyle": "none",
             }
             bars = {"errorbar": seeds.interval, "err_style": "bars", "err_kws": {"elinewidth": 0.9}}
-            sns.lineplot(x=own["group_size"] + shift, y=own["value"], **look, **bars, ax=axes)
+            sns.lineplot(x=own["group_size"] + shift, y=own["value"], **look, **bars, legend=False, ax=axes)
             handles[level] = Line2D([], [], label=f"{level} graph", **look)
         axes.set_title(f"{model[0].upper()}{model[1:]}, {epochs} epochs", loc="left")
         axes.set(xlabel="workers in the connected group", ylabel="test accuracy (%)", xticks=range(1, WORKERS + 1))

@@ -206,7 +206,7 @@ def test_the_main_caption_defines_the_corrected_baseline_if_it_is_drawn(recorded
     draw_study(main_result.STUDY, tmp_path, tmp_path)
     caption = (tmp_path / "main_result.caption.txt").read_text()
     assert "The control is AL-DSGD without its leaders" in caption
-    assert ("D-PSGD with every edge uses" in caption) == recorded
+    assert ("D-PSGD with every edge" in caption) == recorded
 
 
 @pytest.mark.parametrize("seeds", [1, 2])

@@ -116,7 +116,7 @@ def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has
     gain, further, effect = (f"{each.mean():+.2f} ± {half_width(each):.2f}" for each in (gains, gains[1:], leaders))
 
     numbers = Numbers(tmp_path)
-    assert numbers.text(f"main_headline | {SHOWN} | gain, worst") == gain
+    assert numbers.text(f"main_headline | {SHOWN} | gain, worst") == f"{gain} (n = 3)"
     assert numbers.text(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker") == gain
     assert numbers.text("main_result.paper | AL-DSGD minus control | gain, worst") == effect
     assert [numbers.text(f"main_headline | {row} | seeds") for row in (SHOWN, "authors' D-PSGD (baseline)")] == [
@@ -193,7 +193,7 @@ def test_the_questions_are_the_preregistered_ones():
 
 
 def test_every_page_has_the_same_headline():
-    gain = Numbers(ROOT / "results").text(f"main_headline | {SHOWN} | gain, worst")
+    gain = Numbers(ROOT / "results").text(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker")
     for page in ("README.md", "CLAIMS.md", "docs/report.md"):
         assert gain in (ROOT / page).read_text(encoding="utf-8"), page
     assert gain in QUESTIONS["main_result"].answer(ROOT / "results")
