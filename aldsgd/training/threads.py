@@ -23,7 +23,7 @@ from aldsgd.workers.virtual_workers import Workers, forked
 #: A pass of one worker repays a further thread of the team for each so many floating-point operations.
 TEAM_OPERATIONS = 2e7
 #: Torch's threads repay from so many operations for each parameter tensor on, and in an update, from so many numbers.
-LARGE_OPERATIONS, LARGE_UPDATE = 3e7, 2**21
+LARGE_OPERATIONS, LARGE_UPDATE = 6e7, 2**21
 #: A forward pass is about a third of the work, so no more threads are busy if these passes take turns.
 TURNS = 3
 
@@ -71,7 +71,8 @@ class Threads:
         if self.is_fixed or limit == 1:
             return Division(min(limit, free)) if free > 1 else Division(other=limit)
         operations = self._operations * (self.together if engine.is_batched else 1)
-        is_large = operations >= LARGE_OPERATIONS * len(workers.tensors[0])
+        convolves = any(tensor.ndim > 2 for tensor in workers.tensors[0])  # which repays them twice as soon
+        is_large = operations * (1 + convolves) >= LARGE_OPERATIONS * len(workers.tensors[0])
         team = 1 if engine.is_batched else min(limit, len(workers.modules), 1 + int(operations / TEAM_OPERATIONS))
         shares_rest = workers.parameters.numel() >= LARGE_UPDATE
         if team > 1 and evaluating:

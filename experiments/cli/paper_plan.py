@@ -54,9 +54,8 @@ def grid(
     lines: dict[str, Line] = {}
     for script in SCRIPTS:
         for trial, own_seeds in study_named(script).plan(preset, seeds=seeds, link=link):
-            label = (
-                f"{script}: {trial.label}, {trial.config.dataset}, {level_name(trial.config.graph)}, {trial.comparison}"
-            )
+            task = trial.config.model if preset == "smoke" else trial.config.dataset  # there, both tasks use the digits
+            label = f"{script}: {trial.label}, {task}, {level_name(trial.config.graph)}, {trial.comparison}"
             for seed in own_seeds:
                 config = trial.config.but(seed=seed, precision=precision or trial.config.precision)
                 lines.setdefault(config.key, (stage_of(script, trial, seed), label, config))

@@ -78,6 +78,12 @@ def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_mai
             assert config.algorithm(steps_per_epoch=391).n == 8
 
 
+@pytest.mark.parametrize("preset", paper_grid.PRESETS)
+def test_each_run_of_a_preset_has_its_own_label(preset):
+    lines = paper_grid.grid(preset)
+    assert len({(label, config.seed) for _, label, config in lines}) == len(lines)
+
+
 def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
     words = "--list --dataset cifar10 --seeds 0 7 --results".split()
     done = script("experiments.paper_grid", *words, str(tmp_path), missing=("torch", *MISSING))

@@ -55,7 +55,7 @@ def _run_in_new_process() -> subprocess.CompletedProcess[bytes]:
     with source.passed_on() as file:
         try:
             return subprocess.run(
-                [sys.executable, "-P", "-m", __name__],
+                [sys.executable, "-P", "-m", str(__package__)],
                 stdin=subprocess.DEVNULL,
                 capture_output=True,
                 env=os.environ | {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))},
@@ -80,7 +80,8 @@ def _try_kernels() -> None:
         raise ConfigError(f"the fused engine failed its self-check: {difference.problem}; use engine='loop'")
 
 
-if __name__ == "__main__":
+def main() -> None:
+    """Try the kernels in this process, and exit with code 2 if they fail."""
     torch.manual_seed(torch_seed("fixed choice", FIXED_SEED))
     torch.set_num_threads(1)
     try:
