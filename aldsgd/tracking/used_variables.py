@@ -111,13 +111,11 @@ class Used:
                 return "module", self._read(vars(value), sorted(variables_of(value)))
             return value.__name__, {}
         if is_users_function(value):
-            return self._split_function(value)
+            return self.split_function(path, value)
         if isinstance(value, type) and is_users_module(value.__module__):
             self.code.append(value)
-            special = {
-                name: each for name, each in vars(value).items() if isinstance(each, FunctionType | staticmethod)
-            }
-            members = {name: each for name, each in special.items() if "annotate" not in name} | variables_of(value)
+            members = {name: each for name, each in vars(value).items() if callable(each) and "__annotate" not in name}
+            members |= variables_of(value)
             return value.__name__, {0: value.__bases__, **dict(sorted(members.items()))}
         if isinstance(value, staticmethod | classmethod | property | cached_property | MethodType):
             names = "__func__", "__self__", "func", "fget", "fset"
@@ -135,13 +133,13 @@ class Used:
         attributes = {} if isinstance(value, type) else getattr(value, "__dict__", {})
         return None, dict(enumerate([type(value), attributes.get("__wrapped__"), attributes.get("made_with")]))
 
-    def _split_function(self, function: FunctionType) -> Parts:
+    def split_function(self, path: str, function: FunctionType) -> Parts:
         self.code.append(function)
         names = operands(function.__code__, "LOAD_GLOBAL", "LOAD_NAME", "STORE_GLOBAL")
         if {"globals", "eval"} & {*names}:
             names = sorted(variables_of(Globals(function.__globals__)))
         parts = [bound_to(function), self._read(function.__globals__, names), vars(function), self.imported(function)]
-        return function.__code__, {name: each for part in parts for name, each in part.items()}
+        return None, {name: each for part in parts for name, each in part.items()}
 
     def imported(self, function: FunctionType) -> dict[str, Any]:
         """Return the modules that a function imports when it is called, if they are loaded."""

@@ -30,19 +30,10 @@ from aldsgd.tracking.environment import variables_read
 from aldsgd.tracking.imports import folders_with
 from aldsgd.tracking.module_state import is_torch
 from aldsgd.tracking.opened_files import hash_of_file
-from aldsgd.tracking.used_variables import (
-    ATOMS,
-    Parts,
-    Used,
-    bound_to,
-    instructions,
-    is_users_function,
-    is_users_module,
-    operands,
-)
+from aldsgd.tracking.used_variables import ATOMS, Parts, Used, bound_to, instructions, is_users_function, operands
 
 #: The description of a value that names a device. A run is the same on every device.
-DEVICE = "a device"
+DEVICE = ("a device",)
 _LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
 #: A path of this length belongs to an object that makes up new parts without end.
@@ -76,9 +67,8 @@ class Values(Used):
         self._found = self.derived
         for path, method in self._methods:
             self.walk(f"{path}/attributes", self._users_attributes(method))
-        self.given |= {
-            f"/environment/{name!r}": text for name, text in variables_read(self.codes, self._strings).items()
-        }
+        variables = variables_read(self.codes, self._strings)
+        self.given |= {f"/environment/{name!r}": text for name, text in variables.items()}
         self.is_built_in &= not self.code
 
     @property
@@ -86,9 +76,7 @@ class Values(Used):
         return [each.__code__ for each in self.code if isinstance(each, FunctionType)]
 
     def note(self, path: str, description: object) -> None:
-        if isinstance(description, CodeType):
-            self._found[path] = _describe_code(description)
-        elif description is not ...:
+        if description is not ...:
             self._found[path] = repr(description)
 
     def has(self, value: object) -> bool:
@@ -99,25 +87,29 @@ class Values(Used):
             if len(path) > _LONGEST_PATH:
                 raise RecursionError("its parts have no end")
             if is_torch(value, "device") or type(value) is str and re.fullmatch(r"cpu|cuda(:\d+)?", value):
-                self._found[path] = DEVICE
-                return ..., {}
+                return DEVICE, {}
             if isinstance(value, np.integer):  # it may be a seed
                 return int(value), {}
             if type(value) is str or isinstance(value, os.PathLike):
                 self._note_text(path, os.fsdecode(value))
-            description, parts = super().split(path, value)
+            return super().split(path, value)
         except Exception as error:  # it may be any object
-            self.unknown[path] = f"{_last_name(path)} ({type(value).__name__}: {one_line(error)})"
+            names = ["an argument", *re.findall(r"'(?:global )?([^'/]+)'", path)]
+            self.unknown[path] = f"{names[-1]} ({type(value).__name__}: {one_line(error)})"
             return "unknown", {}
-        if isinstance(description, CodeType):
-            for i, text in enumerate(_constants(description)):
-                if type(text) is str:
-                    self._note_text(f"{path}/{i}", text)
-            logs = _only_appended_to(description)
-            parts = {
-                name: each for name, each in parts.items() if type(each) is not list or name.split()[-1] not in logs
-            }
-        return description, parts
+
+    def split_function(self, path: str, function: FunctionType) -> Parts:
+        """A list to which a function only appends cannot affect it. A constructor may do so before the run."""
+        steps, parts = instructions(function.__code__), super().split_function(path, function)[1]
+        for i, step in enumerate(steps):
+            for text in step.argval if type(step.argval) is tuple else [step.argval]:
+                if type(text) is str and step.opname == "LOAD_CONST":
+                    self._note_text(f"{path}/{i}/{text}", text)
+        uses = [(step.argval, after.argval) for step, after in pairwise(steps) if step.opname in _LOADS]
+        read = {name for name, use in uses if use != "append"}
+        logs = {name for name, _ in uses if not read & {name, "globals", "eval"}}
+        parts = {name: each for name, each in parts.items() if type(each) is not list or name.split()[-1] not in logs}
+        return describe_code(function.__code__), parts
 
     def _note_text(self, path: str, text: str) -> None:
         self._strings.add(text)
@@ -126,12 +118,13 @@ class Values(Used):
 
     def imported(self, function: FunctionType) -> dict[str, Any]:
         """Import the user's modules that a function imports when it is called, so that it is the same afterwards."""
-        found = {}
-        for name, members, level in _imports(function.__code__):
-            if level or any(source.is_users_file(place / "x.py") for place in folders_with(name.partition(".")[0])):
+        found, steps = {}, instructions(function.__code__)
+        for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
+            folders = folders_with(step.argval.partition(".")[0]) if step.opname == "IMPORT_NAME" else None
+            if folders is not None and (level.argval or not all(source.is_installed(f"{each}/") for each in folders)):
                 with suppress(ImportError):
-                    module = __import__(name, function.__globals__, None, members, level)
-                    found[f"import {name}"] = module
+                    module = __import__(step.argval, function.__globals__, None, members.argval, level.argval)
+                    found[f"import {step.argval}"] = module
         return found
 
     def split_object(self, path: str, value: Any) -> Parts:
@@ -158,14 +151,10 @@ class Values(Used):
             own = ((each, getattr(value, each.name)) for each in fields(kind))
             changed = {each.name: part for each, part in own if not _is_default(part, each.default)}
             return kind.__name__, {(name,): part for name, part in changed.items() if name != "origin"}
-        if (
-            value is os.environ
-            or kind in _LOCKS
-            or isinstance(value, io.IOBase)
-            and (value.closed or not value.readable())
-        ):
-            return ..., {}  # a lock or a log file holds no value, and the environment counts by its variables
-        return self._split_as_pickle(path, value)
+        is_log = isinstance(value, io.IOBase) and (value.closed or not value.readable())
+        if is_log or kind in _LOCKS or value is os.environ:  # the environment counts by its variables
+            return ..., {}
+        return self._split_as_pickle(value)
 
     def _split_container(self, path: str, value: Any) -> Parts:
         """An empty container has no description, like one that is left out as a log."""
@@ -182,15 +171,15 @@ class Values(Used):
 
     def _split_library_function(self, function: Any) -> Parts:
         """A decorator of a library, or of ours, may hold a function of the user's."""
-        module, parts = function.__module__ or "", {0: getattr(function, "__wrapped__", None)}
+        parts = {0: getattr(function, "__wrapped__", None)}
         code = getattr(function, "__globals__", {"__name__": "aldsgd"})["__name__"].partition(".")[0]
         self.is_built_in &= code == "aldsgd"
-        is_made = "<" in function.__qualname__ or is_users_module(module)
+        is_made = "<" in function.__qualname__ or is_users_function(inspect.unwrap(function))
         if is_made and not (code == "aldsgd" and parts[0]):
             return _name_of(function), parts | {(name,): each for name, each in bound_to(function).items()}
         return _name_of(function), parts if is_made else {}
 
-    def _split_as_pickle(self, path: str, value: Any) -> Parts:
+    def _split_as_pickle(self, value: Any) -> Parts:
         self.is_built_in &= ours(type(value))
         if isinstance(value, Iterator):
             raise TypeError("its position is hidden")
@@ -241,50 +230,19 @@ def _name_of(value: Any) -> object:
     module = str(value.__module__)
     if (package := module.partition(".")[0]) == "aldsgd":
         return value.__name__
-    is_stable = package in ("torch", "numpy", *sys.stdlib_module_names) or is_users_module(module)
-    file = None if is_stable else getattr(sys.modules.get(module), "__file__", None)
-    return package if is_stable else module, value.__qualname__, file and hash_of_file(file)
+    if package in ("torch", "numpy", *sys.stdlib_module_names):
+        return module, value.__qualname__
+    file = getattr(sys.modules.get(module), "__file__", None) or ""
+    return package, value.__qualname__, source.is_installed(file) and hash_of_file(file)
 
 
-def _constants(code: CodeType) -> Iterator[Any]:
-    waiting = [*code.co_consts]
-    while waiting:
-        yield (value := waiting.pop())
-        waiting += value.co_consts if isinstance(value, CodeType) else value if type(value) is tuple else ()
-
-
-def _imports(code: CodeType) -> Iterator[tuple[str, Any, int]]:
-    """Yield the module, the imported names and the level of each import statement in a function."""
-    steps = instructions(code)
-    for level, members, step in zip(steps, steps[1:], steps[2:], strict=False):
-        if step.opname == "IMPORT_NAME":
-            yield step.argval, members.argval, level.argval
-
-
-def _only_appended_to(code: CodeType) -> set[str]:
-    """Return the variables that a function uses only to append to them. A constructor does so before the run."""
-    uses = [(each.argval, after.argval) for each, after in pairwise(instructions(code)) if each.opname in _LOADS]
-    is_dynamic = {"globals", "eval"} & {name for name, _ in uses}
-    return set() if is_dynamic else {name for name, _ in uses} - {name for name, use in uses if use != "append"}
-
-
-def _last_name(path: str) -> str:
-    return str([*re.findall(r"'(?:global )?([^'/]+)'", path)[-1:], "an argument"][0])
-
-
-def _describe_code(code: CodeType) -> str:
+def describe_code(code: CodeType) -> str:
     """Hash bytecode without its file and its line numbers."""
-    constants = [
-        _describe_code(each)
-        if isinstance(each, CodeType)
-        else sorted(map(repr, each))
-        if type(each) is frozenset
-        else each
-        for each in code.co_consts
-    ]
+    inner = (describe_code(each) if isinstance(each, CodeType) else each for each in code.co_consts)
+    constants = [sorted(map(repr, each)) if type(each) is frozenset else each for each in inner]
     arguments = code.co_argcount, code.co_kwonlyargcount, code.co_flags & (inspect.CO_VARARGS | inspect.CO_VARKEYWORDS)
     names = code.co_names, code.co_varnames, code.co_freevars
-    return f"code {digest(repr([code.co_code, code.co_exceptiontable, constants, names, arguments]))}"
+    return digest(repr([code.co_code, code.co_exceptiontable, constants, names, arguments]))
 
 
 def _describe_array(array: Any) -> object:

@@ -11,11 +11,11 @@ from aldsgd.tracking import source
 from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edited_paths, edits, file_of
 from aldsgd.tracking.environment import conceal
 from aldsgd.tracking.opened_files import Inputs
-from aldsgd.tracking.values import DEVICE, Values
+from aldsgd.tracking.values import DEVICE, Values, describe_code
 from aldsgd.training.settings import Settings
 
-#: The hash of some code -> the paths of its logs. A later run may leave one as it is, as it does with a full cache.
-_logs: dict[str, set[str]] = {}
+#: The hashes of some functions -> the paths of their logs. A later run may leave one as it is, such as a full cache.
+_logs: dict[frozenset[str], set[str]] = {}
 
 
 class Reach:
@@ -55,14 +55,12 @@ class Reach:
         self._inputs.close()
         first, last = self._first, Values(self.objects)
         before, after = (each.given | each.derived for each in (self._started, last))
-        logs = _logs.setdefault(
-            digest(repr(sorted(text for text in before.values() if text.startswith("code ")))), set()
-        )
+        logs = _logs.setdefault(frozenset(map(describe_code, first.codes)), set())
         logs |= {path for path, size in last.sizes.items() if size > first.sizes.get(path, size)}
         changes_are_logs &= all(size <= last.sizes.get(path, 0) for path, size in first.sizes.items())  # no queue
         logs |= {path for path in after if path not in before or changes_are_logs and after[path] != before[path]}
         self._describe(logs)
-        if DEVICE not in self.given.values():  # otherwise the rehearsal, which is on the CPU, may have failed
+        if repr(DEVICE) not in self.given.values():  # otherwise the rehearsal, which is on the CPU, may have failed
             self.derived["/behaviour"] = repr(behaviour)
         return self
 

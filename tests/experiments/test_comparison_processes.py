@@ -150,5 +150,5 @@ def test_an_interrupted_and_restarted_notebook_trains_only_what_is_missing(tmp_p
     finally:
         client.stop_channels()
         kernel.shutdown_kernel(now=True)
-    assert re.findall(r"(\d of \d) runs are reused", said) == ["3 of 4", "4 of 4", "2 of 2"] and "True" in said
+    assert re.findall(r"(\d of \d) runs are reused", said) == ["3 of 4", "4 of 4", "2 of 2"] and "True" in said, said
     assert len(before) == 3 and len(stored()) == 6 and before.items() <= stored().items()
