@@ -6,7 +6,8 @@ Whole sets are held as uint8; ``aldsgd.data.shards`` normalises and augments a b
 
 import hashlib
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import product
@@ -23,14 +24,17 @@ from aldsgd.data.catalogue import DATASETS
 from aldsgd.data.origin import Order, Origin, after
 from aldsgd.data.shards import Standardised
 from aldsgd.files.data_names import FILES, Asked, own_data
-from aldsgd.files.holdout import Groups, first_copies, held_out, turns
+from aldsgd.files.holdout import first_copies, groups_held_out, held_out, turns
 from aldsgd.support.cache import cached_arrays
-from aldsgd.support.choices import OF_TABLES
+from aldsgd.support.choices import BY_COLUMN, OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_switches, whole
 from aldsgd.support.paths import user_path
 from aldsgd.support.streams import FIXED_SEED, rng
 
 if TYPE_CHECKING:
+    import pandas as pd
+
+    from aldsgd.files.identifiers import Identified
     from aldsgd.files.tables import Table
 
 PARTS = ("train", "test")
@@ -56,7 +60,8 @@ class Data:
         bits: The number of bits that the pixels of 16-bit images actually use.
         columns: The names of the features, if they came from a DataFrame.
         origin: For a public data set, where it was loaded from and how these samples were selected.
-        groups: For a table with identifiers, which training rows belong together.
+        identified: For a table, the repeating identifiers of the "train" and the "test" rows.
+        worker_key: The identifier that says which worker has a row, and so makes no groups.
     """
 
     name: str
@@ -75,7 +80,8 @@ class Data:
     bits: int = 16
     columns: tuple[str, ...] | None = None
     origin: Origin | None = field(default=None, compare=False)
-    groups: Groups | None = field(default=None, compare=False)
+    identified: "Mapping[str, Identified] | None" = field(default=None, compare=False)
+    worker_key: str | None = None
 
     def __repr__(self) -> str:
         from aldsgd.data.summary import summary
@@ -160,7 +166,11 @@ class Data:
         The choice is fixed, or determined by ``seed``. The samples keep their order, and a smaller subset is contained
         in a larger one. Raises ConfigError for a limit below one.
         """
-        chosen, orders = {}, {part: self.recorded_order(part) for part in PARTS}
+        chosen, identified, orders = (
+            {},
+            dict(self.identified or {}),
+            {part: self.recorded_order(part) for part in PARTS},
+        )
         for part, limit in (("train", train_limit), ("test", test_limit)):
             labels = getattr(self, f"{part}_targets")
             if limit is not None and whole(limit, f"the limit of {part} samples") < 1:
@@ -171,8 +181,10 @@ class Data:
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
             orders[part] = _order_among(orders[part], keep)
+            with suppress(ConfigError):  # a user's own rows, whose identifiers may never be needed
+                identified |= self._identify(part, **{part: keep})
         origin = after(self.origin, Data.subset, train_limit, test_limit, seed)
-        return _in_order(replace(self, **chosen, origin=origin), *orders.values())
+        return _in_order(replace(self, **chosen, origin=origin, identified=identified or None), *orders.values())
 
     def held_out(self, count: int) -> "Data":
         """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
@@ -190,6 +202,7 @@ class Data:
             test_inputs=self.train_inputs[held],
             test_targets=self.train_targets[held],
             origin=after(self.origin, Data.held_out, count),
+            identified=self._identify("train", train=~unused, test=held) or None,
         )
         return _in_order(rest, *(_order_among(self.recorded_order(), mask) for mask in (~unused, held)))
 
@@ -202,9 +215,9 @@ class Data:
             )
         is_built_in = self.origin is not None or self.name == "digits"
         held = unused = self._choose("train", count, proportional=not is_built_in)
-        if self.groups is not None:
-            masks = self.groups.held_out(self.train_inputs.cpu().float().numpy(), count)
-            held, unused = (torch.from_numpy(mask).to(labels.device) for mask in masks)
+        related, names = self._related(self.identifiers(), self.train_inputs) if self.identified else (None, [])
+        if related is not None and names:
+            held, unused = (torch.from_numpy(mask).to(labels.device) for mask in groups_held_out(related, count))
         elif self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
             inputs = self.train_inputs.cpu()
             inputs = inputs.float() if inputs.dtype == torch.bfloat16 else inputs  # which NumPy lacks
@@ -213,6 +226,53 @@ class Data:
         if unused.all():
             raise ConfigError(f"all training samples belong with the {count} that are held out; hold out fewer")
         return held, unused
+
+    def identifiers(self, part: str = "train") -> "pd.DataFrame":
+        """Return the repeating identifiers of the "train" or the "test" rows of a table that has any."""
+        return (self.identified or {})[part].at(_rows(getattr(self, f"{part}_inputs")))
+
+    def _identify(self, source: str, **masks: Tensor) -> "dict[str, Identified]":
+        """Return ``identified`` for the parts that these masks select from the rows of one part."""
+        if not self.identified:
+            return {}
+        cells, rows, known = self.identifiers(source), getattr(self, f"{source}_inputs"), self.identified[source]
+        return {part: known.of(cells[mask.cpu().numpy()], _rows(rows[mask])) for part, mask in masks.items()}
+
+    def _related(self, cells: "pd.DataFrame", rows: Tensor) -> tuple[np.ndarray, list[str]]:
+        from aldsgd.files.identifiers import related_rows
+
+        return related_rows(cells.drop(columns=[self.worker_key], errors="ignore"), first_copies(_rows(rows)))
+
+    def for_split(self, split: object) -> "Data":
+        """Return the data of a run with this split. It differs only for "column:NAME" with an identifier.
+
+        All values of that column are workers, so its rows are divided anew: the test set is a fifth of each value.
+        """
+        name = split.removeprefix(BY_COLUMN) if isinstance(split, str) and split.startswith(BY_COLUMN) else None
+        if not self.identified or name == self.worker_key or name not in (known := self.identified["train"]).cells:
+            return self
+        import pandas as pd
+
+        from aldsgd.files.identifiers import describe_groups
+
+        cells = pd.concat(map(self.identifiers, PARTS))
+        inputs, targets = map(torch.cat, zip(*(_samples(self, part) for part in PARTS), strict=True))
+        related, names = replace(self, worker_key=name)._related(cells, inputs)
+        test = held_out(cells[name].cat.codes.to_numpy(), self.name, related)
+        former = describe_groups(self._related(cells, inputs)[1])
+        return replace(
+            self,
+            train_inputs=inputs[~test],
+            train_targets=targets[~test],
+            test_inputs=inputs[test],
+            test_targets=targets[test],
+            notes=(*(note for note in self.notes if note not in former), *describe_groups(names)),
+            identified={
+                part: known.of(cells[mask], _rows(inputs[mask]))
+                for part, mask in zip(PARTS, (~test, test), strict=True)
+            },
+            worker_key=name,
+        )
 
     def _choose(self, part: str, count: int, seed: int | None = None, *, proportional: bool = False) -> Tensor:
         """Return a mask (N,) of ``count`` samples: equally many of each class, or the same share of each."""
@@ -224,6 +284,10 @@ class Data:
         chosen = np.zeros(len(classes), dtype=bool)
         chosen[order[np.lexsort((classes, turn))[:count]]] = True
         return torch.from_numpy(chosen).to(targets.device)
+
+
+def _rows(inputs: Tensor) -> np.ndarray:
+    return inputs.detach().cpu().float().numpy()
 
 
 def _samples(data: Data, part: str) -> tuple[Tensor, Tensor]:

@@ -140,9 +140,9 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
         raise ConfigError(
             f"the split by column {name!r} needs a table, and {data.name} is not one: use --data table:PATH"
         )
-    codes, values = data.table.groups(data.train_inputs.cpu().numpy(), name)
+    codes, values = _values_of(data, "train", name)
     if len(values) != n:
-        tested = data.table.groups(data.test_inputs.cpu().numpy(), name)[1]
+        tested = _values_of(data, "test", name)[1]
         if alone := [value for value in tested if value not in values]:
             told = f"no row with {name} {brief(', '.join(alone), 100)} is in the training set, all are in the test set"
             raise ConfigError(f"{told}: add rows of it, or leave it out")
@@ -164,6 +164,15 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
             "by number: pad the numbers with zeros (S02, S10), or name the workers of the graph"
         )
     return {values[code]: np.flatnonzero(codes == code).astype(np.int64) for code in order}
+
+
+def _values_of(data, part: str, name: str) -> tuple[np.ndarray, list[str]]:
+    """Return which value (N,) of a column each row has, and these values, sorted."""
+    if name != data.worker_key:
+        return data.table.groups(getattr(data, f"{part}_inputs").cpu().numpy(), name)
+    cells = data.identifiers(part)[name].astype(object).fillna("(blank)")
+    values = sorted({*cells}, key=_counted if all(map(str.isdecimal, {*cells})) else None)
+    return cells.map({value: code for code, value in enumerate(values)}).to_numpy(), values
 
 
 def _counted(name: str) -> list[int | str]:

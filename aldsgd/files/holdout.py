@@ -1,7 +1,5 @@
 """The automatic split into a training and a test set."""
 
-from dataclasses import dataclass
-
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
@@ -30,32 +28,11 @@ def held_out(classes: np.ndarray, place: str = "", original: np.ndarray | None =
     return test[original]
 
 
-@dataclass(frozen=True, eq=False)
-class Groups:
-    """The group (N,) of each training row of a table, and a hash (N,) by which the row is known after it was moved."""
-
-    numbers: np.ndarray
-    hashes: np.ndarray
-
-    @classmethod
-    def of(cls, numbers: np.ndarray, rows: np.ndarray) -> "Groups":
-        import pandas as pd
-
-        return cls(
-            numbers, pd.util.hash_pandas_object(pd.DataFrame(rows.reshape(len(rows), -1)), index=False).to_numpy()
-        )
-
-    def held_out(self, rows: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
-        """Return the masks (N,) of ``count`` rows that fill as few random groups as they can, and of all their rows."""
-        numbers, hashes = self.numbers, Groups.of(self.numbers, rows).hashes
-        if np.isin(hashes, self.hashes).all() and not np.array_equal(hashes, self.hashes):
-            order = self.hashes.argsort(kind="stable")
-            numbers = numbers[order[np.searchsorted(self.hashes[order], hashes)]]
-        elif len(rows) != len(numbers):
-            raise ConfigError("these rows were both selected and changed, so their identifiers are lost; edit the file")
-        turn = rng("fixed choice", FIXED_SEED).permutation(numbers.max() + 1)[numbers]
-        held = turn.argsort(kind="stable").argsort() < count
-        return held, turn <= turn[held].max()
+def groups_held_out(original: np.ndarray, count: int) -> tuple[np.ndarray, np.ndarray]:
+    """Return the masks (N,) of ``count`` samples that fill as few random groups as they can, and of all in these."""
+    turn = rng("fixed choice", FIXED_SEED).permutation(len(original))[original]
+    held = turn.argsort(kind="stable").argsort() < count
+    return held, turn <= turn[held].max()
 
 
 def first_copies(samples: np.ndarray) -> np.ndarray:

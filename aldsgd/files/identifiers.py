@@ -1,6 +1,7 @@
 """Columns such as patient_id. Rows with the same value are related, so they must not be split for a test."""
 
 import re
+from dataclasses import dataclass
 
 import numpy as np
 import pandas as pd
@@ -15,42 +16,65 @@ IDENTIFIER = re.compile(
 )
 
 
-def identifiers_of(frame: pd.DataFrame) -> dict[str, np.ndarray]:
-    """Return the codes (N,) of each column that is named as an identifier and repeats a value. A gap has -1."""
+def identifiers_of(frame: pd.DataFrame) -> pd.DataFrame:
+    """Return the texts of the columns that are named as identifiers and repeat a value."""
     found = {}
     for name in filter(IDENTIFIER.fullmatch, map(str, frame)):
         codes, texts = texts_of(frame[name])
-        codes = pd.factorize(pd.Series([None if text.lower() in GAPS else text for text in texts]))[0][codes]
-        if np.bincount(codes[codes >= 0], minlength=1).max() > 1:
-            found[name] = codes
-    return found
+        cells = pd.Categorical([None if text.lower() in GAPS else text for text in texts])[codes]
+        found |= {name: cells} if cells.dropna().duplicated().any() else {}
+    return pd.DataFrame(found, index=range(len(frame)))
 
 
-def related_rows(identifiers: dict[str, np.ndarray], copies: np.ndarray, place: str) -> np.ndarray | None:
-    """Return the first row (N,) to which any identifiers link each row, or None if none has two different values.
+def related_rows(identifiers: pd.DataFrame, copies: np.ndarray) -> tuple[np.ndarray, list[str]]:
+    """Return the first row (N,) of the group of each row, and the identifiers that make these groups.
 
-    Rows without an identifier are linked to their ``copies``. Raises ConfigError if nearly all rows are linked.
+    An identifier is passed over if it would link nearly all rows, as a doctor's does beside the patient's. Rows without
+    any identifier are linked to their ``copies``, as from ``first_copies``.
     """
-    if not (links := [codes for codes in identifiers.values() if codes.max() > 0]):
-        return None
-    from scipy.sparse import coo_array
-    from scipy.sparse.csgraph import connected_components
+    rows, names = np.arange(len(copies)), list[str]()
+    related = rows
+    for name in identifiers.nunique().sort_values(ascending=False, kind="stable").index:
+        from scipy.sparse import coo_array  # only here, since most tables have no identifier
+        from scipy.sparse.csgraph import connected_components
 
-    links.append(np.where(np.max(links, axis=0) < 0, copies, -1))
-    rows = np.arange(len(copies))
-    firsts = [np.where(codes < 0, rows, _first_with_same(codes)) for codes in links]
-    graph = coo_array(
-        (np.ones(len(rows) * len(links)), (np.tile(rows, len(links)), np.concatenate(firsts))), (len(rows),) * 2
-    )
-    groups = connected_components(graph, directed=False)[1]
-    if np.bincount(groups).max() > 0.8 * len(rows):
-        raise ConfigError(
-            f"{' and '.join(identifiers)} of {place} would keep most rows on one side of the test split: rename an "
-            "identifier that is a category, such as shop_id to shop"
-        )
-    return _first_with_same(groups)
+        codes = identifiers[name].cat.codes.to_numpy()
+        ends = np.tile(rows, 2), np.concatenate([related, np.where(codes < 0, rows, _first_with_same(codes))])
+        groups = connected_components(coo_array((np.ones(2 * len(rows)), ends), (len(rows),) * 2), directed=False)[1]
+        if np.bincount(groups).max() <= 0.8 * len(rows):
+            related, names = _first_with_same(groups), [*names, name]
+    return np.where(identifiers[names].isna().all(axis=1), related[copies], related), names
 
 
 def _first_with_same(codes: np.ndarray) -> np.ndarray:
     _, first, inverse = np.unique(codes, return_index=True, return_inverse=True)
     return first[inverse]
+
+
+def describe_groups(names: list[str]) -> list[str]:
+    return [f"rows with the same {' or '.join(names)} stay on one side of the test and validation splits"] * bool(names)
+
+
+def _hashes(rows: np.ndarray) -> pd.MultiIndex:
+    """Return a hash of each row, and its number among the identical ones."""
+    hashes = pd.util.hash_pandas_object(pd.DataFrame(rows.reshape(len(rows), -1)), index=False)
+    return pd.MultiIndex.from_arrays([hashes, hashes.groupby(hashes).cumcount()])
+
+
+@dataclass(frozen=True, eq=False)
+class Identified:
+    """The identifiers of some rows, with hashes by which these are known after a user has moved them."""
+
+    cells: pd.DataFrame
+
+    @classmethod
+    def of(cls, cells: pd.DataFrame, rows: np.ndarray) -> "Identified":
+        return cls(cells.set_axis(_hashes(rows)))
+
+    def at(self, rows: np.ndarray) -> pd.DataFrame:
+        """Return the identifiers of rows that were either sorted and selected, or changed. Raises ConfigError."""
+        if ((places := self.cells.index.get_indexer(_hashes(rows))) >= 0).all():
+            return self.cells.iloc[places]
+        if len(rows) != len(self.cells):
+            raise ConfigError(f"the {self.cells.columns[0]} of these rows is not known; change the file instead")
+        return self.cells

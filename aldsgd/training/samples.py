@@ -31,7 +31,7 @@ class Samples:
     """
 
     def __init__(self, algorithm: Algorithm, data: Data, settings: Settings, loss: Loss | None = None):
-        n = algorithm.n
+        n, data = algorithm.n, data.for_split(settings.split)
         if settings.augment and data.train_inputs.ndim != 4:
             raise ConfigError("augment needs images (N, C, H, W), and these inputs are not images; leave it out")
         if isinstance(settings.lr, tuple) and len(settings.lr) != n:

@@ -303,10 +303,11 @@ def compare(
         problems=varied,
     )
     entries = {contender.label: entry for contender, (entry, _) in zip(search.methods, named, strict=True)}
-    setup = partial(Setup, build=build, data=data, loss=loss, allow_disconnected=allow_disconnected)
-    setups = {
-        each.key: setup(entry=entries[each.label], graphs=graphs[each.problem], settings=by_problem[each.problem])
-        for each in search.contenders
+    setup = partial(Setup, build=build, loss=loss, allow_disconnected=allow_disconnected)
+    of_problems = {
+        name: dict[str, Any](data=data.for_split(values.get("split")), graphs=graphs[name], settings=values)
+        for name, values in by_problem.items()
     }
+    setups = {each.key: setup(entry=entries[each.label], **of_problems[each.problem]) for each in search.contenders}
     store = None if folder is None else RunStore(folder)
     return Comparison(*train_comparison(search, setups, store, jobs=jobs, progress=progress))

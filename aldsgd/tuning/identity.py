@@ -56,13 +56,14 @@ class Identities:
 
     def of_problem(self, build: Callable[[], nn.Module] | str, data: Data, loss: Loss | None) -> dict[str, Any]:
         """Return the fields of the data, the loss and the model. Its first weights count, wherever they come from."""
+        identifiers = data.identified and digest(data.identifiers().to_csv(index=False))
         read = [
             data.mean,
             data.std,
             data.task,
             data.outputs,
             data.scale,
-            data.groups and data.groups.numbers,
+            identifiers,
             data.recorded_order(),
         ]
         found = {"dataset": data.name, "data_content": digest(repr([content_hash(data), plain(read)]))}

@@ -105,10 +105,11 @@ class Setup:
             values["graph_content"] = digest(repr([(graph.matchings, graph.workers) for graph in self.graphs]))
         return {name: values[name] for name in values if name not in ("device", "engine")}
 
-    def on_validation(self, rest: Data, is_kept: np.ndarray) -> "Setup":
+    def on_validation(self, rest: Data, is_taken: torch.Tensor) -> "Setup":
         """Return the setup of the trials. The held-out samples leave a user's partition, and the others stay."""
         if isinstance(split := self.settings.get("split", ""), str):
             return replace(self, data=rest)
+        is_kept = ~is_taken.cpu().numpy()
         shards, new_index = checked_shards(split, len(is_kept), self.graphs[0].n), np.cumsum(is_kept) - 1
         split = [new_index[shard[is_kept[shard]]] for shard in shards]
         return replace(self, data=rest, settings={**self.settings, "split": split})
@@ -202,10 +203,12 @@ def train_comparison(
                 shown.update()
         return [_with_commands_name(runs[each], job) for (each, _), job in zip(keyed, planned, strict=True)]
 
-    rest, (_, is_taken) = first.data.held_out(search.validation), first.data.held_out_masks(search.validation)
-    on_validation = {name: setup.on_validation(rest, ~is_taken.cpu().numpy()) for name, setup in setups.items()}
+    count = search.validation
+    distinct = {id(setup.data): setup.data for setup in setups.values()}  # the problems usually share theirs
+    parts = {i: (data.held_out(count), data.held_out_masks(count)[1]) for i, data in distinct.items()}
+    on_validation = {name: setup.on_validation(*parts[id(setup.data)]) for name, setup in setups.items()}
     with closing:
-        scores = Scores.of(search, runs_of("search", search.jobs(), on_validation, validation=search.validation))
+        scores = Scores.of(search, runs_of("search", search.jobs(), on_validation, validation=count))
         return scores, scores.arrange(runs_of("final runs", search.final_jobs(scores.chosen), setups))
 
 

@@ -14,6 +14,7 @@ from aldsgd.network.faults import taught
 from aldsgd.records.listings import listed_runs
 from aldsgd.records.same_data import data_hash
 from aldsgd.records.store import RunStore
+from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED
 from aldsgd.tracking.opened_files import command_number
@@ -41,14 +42,15 @@ def samples_key(config: RunConfig, execution: Execution) -> tuple:
     version = str(command_number()) if "data" in named_code(vars(config)) else config.data_content
     read = config.task, config.image_size, config.asked, version, execution.file_order
     drawn = config.seed if config.resample and any(limits) else None
-    return (config.dataset, execution.data, execution.download, *read), config.validation, (*limits, drawn)
+    column = config.split if config.split.startswith(BY_COLUMN) else None
+    return (config.dataset, execution.data, execution.download, *read), config.validation, (*limits, drawn), column
 
 
 @lru_cache(maxsize=2)
-def chosen(whole: tuple, validation: int | None, subset: tuple) -> Data:
+def chosen(whole: tuple, validation: int | None, subset: tuple, split: str | None) -> Data:
     """The samples of a run, chosen once for all runs that have the same; whole, subset: the arguments of ``dataset``
     and of ``Data.subset``."""
-    data = dataset(*whole)
+    data = dataset(*whole).for_split(split)
     return (data if validation is None else data.held_out(validation)).subset(*subset)
 
 

@@ -6,8 +6,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from aldsgd import ConfigError, Settings, load
+from aldsgd import ALDSGD, DPSGD, Settings, compare, load, train
 from aldsgd.data.shards import shards_of
+from aldsgd.graphs import ring
+from aldsgd.records.store import RunStore
+from experiments import run
+from tests.helpers.calling import call
 
 PATIENTS = np.random.default_rng(0).permutation(np.repeat(np.arange(40), 5))
 
@@ -50,8 +54,8 @@ def test_validation_knows_the_patients_of_rows_that_were_sorted_selected_or_scal
 
 def test_several_identifiers_all_hold_unless_they_link_nearly_all_rows(tmp_path):
     assert are_apart(read(tmp_path, {"patient_id": PATIENTS, "family_id": PATIENTS // 4}), per_group=4)
-    with pytest.raises(ConfigError, match="patient_id and doctor_id .* rename"):
-        read(tmp_path, {"patient_id": PATIENTS, "doctor_id": np.arange(200) % 7})
+    crossed = read(tmp_path, {"doctor_id": np.arange(200) % 7, "patient_id": PATIENTS})
+    assert are_apart(crossed) and "rows with the same patient_id stay" in repr(crossed)
 
 
 def test_rows_without_an_identifier_and_a_constant_one_link_nothing(tmp_path):
@@ -67,6 +71,29 @@ def test_the_table_of_an_earlier_model_keeps_its_identifier_as_an_input(tmp_path
     assert data.shape == (3,) and are_apart(data)
 
 
-def test_a_split_by_an_identifier_says_what_to_do(tmp_path):
-    with pytest.raises(ConfigError, match="'site_id' is named as an identifier.* rename it"):
-        shards_of(read(tmp_path, {"site_id": PATIENTS % 4}), 4, Settings(split="column:site_id"))
+@pytest.mark.parametrize("others", [{}, {"patient_id": PATIENTS}])
+def test_the_identifier_of_a_split_names_the_workers_and_makes_no_groups(tmp_path, others):
+    data = read(tmp_path, {"site_id": 8 + PATIENTS // 10, **others}).for_split("column:site_id")
+    assert "same site_id" not in repr(data) and data.for_split("column:site_id") is data
+    for each in (data, data.held_out(10), data.subset(100)):
+        mark = each.table.columns[0]
+        sites = (each.train_inputs[:, 0] * mark.std[0] + mark.mean[0]).long() // 10
+        shards = shards_of(each, 4, Settings(split="column:site_id"))
+        assert [{*sites[shard].tolist()} for shard in shards] == [{0}, {1}, {2}, {3}]
+        assert are_apart(each) == bool(others)
+    assert data.identifiers("test")["site_id"].value_counts().tolist() == [10] * 4
+
+
+@pytest.mark.long
+def test_the_library_and_the_command_split_by_an_identifier_alike(tmp_path):
+    data = read(tmp_path, {"site_id": [f"S{number % 3}" for number in PATIENTS], "patient_id": PATIENTS})
+    settings = dict(split="column:site_id", epochs=1)
+    alone = train(DPSGD(ring(3)), "logistic", data, lr=0.1, **settings)
+    search = dict(graph=ring(3), lr=[0.1, 0.2], tuning_seeds=[7], seeds=[0])
+    found = compare([DPSGD, ALDSGD], "logistic", data, **search, **settings)
+    options = "--model logistic --split column:site_id --graph ring --workers 3 --epochs 1 --lr 0.1 0.2 --jobs 1"
+    options += " --methods dpsgd aldsgd --tuning-seeds 7 --seeds 0"
+    ended = call(run, *options.split(), "--data", data.name, "--results", tmp_path / "results")
+    assert ended.code == 0 and "rows with the same patient_id stay" in ended.out + ended.err, ended.err
+    losses = {each.final["train_loss"] for each in RunStore(tmp_path / "results").runs()}
+    assert {alone.final["train_loss"], *(runs[0].final["train_loss"] for runs in found.runs.values())} <= losses
