@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import torch
 from torch import Tensor
 
+from aldsgd.engines.threaded import torch_threads
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers
@@ -31,7 +32,8 @@ def evaluate(
         checkpointer: May abandon the evaluation when the run has to stop.
     """
     stats = [] if workers.active_engine.stateless else mean_statistics(workers.modules, network)
-    mean, distance = network.mean_and_distance(workers.parameters)
+    with torch_threads(1):  # its operations are small enough for one core's cache
+        mean, distance = network.mean_and_distance(workers.parameters)
     rows: list[dict] = [{} for _ in range(workers.n + len(centres) + 1)]
     for prefix, evaluator in evaluators.items():
         metrics = _measure(workers, network, evaluator, stats, mean, centres, checkpointer)
