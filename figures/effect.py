@@ -113,11 +113,14 @@ def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
     values = pd.concat(parts, ignore_index=True)
     if not is_shared:
         values = values.iloc[pd.factorize(values["group"])[0].argsort(kind="stable")]
-    values = values.assign(method=values["name"], x=values["setting"].map(ticks["x"]))
+    # The ticks mark the project's runs of the other rows.
+    borrowed = runs.loc[runs["hidden"] & runs["borrowed"], "name"]
+    names = {name: name for name in runs["name"]} | {name: f"{name} (project's runs)" for name in borrowed}
+    values = values.assign(method=values["name"].map(names), x=values["setting"].map(ticks["x"]))
     looks, varied = palette.looks(runs.sort_values("hidden", kind="stable"), "name"), set(runs["name"][~runs["hidden"]])
     figure = plot_curves(
         values[[*SOURCE, "baseline", "hidden", "x"]],
-        {name: look if name in varied else look._replace(marker="") for name, look in looks.items()},
+        {names[name]: look if name in varied else look._replace(marker="") for name, look in looks.items()},
         f"The final {quantity.name} of each comparison's methods, and the same minus {reference}, paired by seed.",
         columns=3 if is_shared and values["title"].nunique() != 4 else 2,
     )

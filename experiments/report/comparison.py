@@ -61,6 +61,7 @@ def compared(
         subject += " A last evaluation on more test samples than the earlier ones is left out."
 
     frame["baseline"] = names[0]
+    rounding = rounding_note(paired_runs(frame))
     is_other = frame["run"].map(lambda run: run.config.get("validation") != runs[0].config.get("validation"))
     if is_other.any() and any(map(EVALUATED.fullmatch, quantity.columns.values())):
         frame.loc[is_other, "baseline"] = ""
@@ -83,7 +84,7 @@ def compared(
     gains = [Measure(f"{level.heading}, minus {reference}", level.value, "baseline", form) for level in levels]
     caption = (
         f"{subject} Mean ± half-width of the 95 % Student-t interval over seeds. {describe_conditions(log)} "
-        f"Differences are paired by seed; {WHEN}. {rounding_note(paired_runs(frame))}"
+        f"Differences are paired by seed; {WHEN}. {rounding}"
     )
     frame = frame.assign(runs=frame["method"].map(shown))
     return paired_table(frame, [*levels, *gains], caption.strip(), ["runs"], with_seeds=True, concise=False)

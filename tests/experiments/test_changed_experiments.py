@@ -72,7 +72,7 @@ def test_the_page_shows_a_custom_method_and_model_without_importing_them(version
 
 def test_the_changed_settings_of_version_0_8_keep_their_section():
     shutil.copytree(RELEASED, "mine")
-    assert run_study(convergence, "--preset", "smoke", "--seeds", 0, "--epochs", 2, "--results", "mine").code == 0
+    assert run_study(convergence, "--preset", "smoke", "--seeds", 0, "--results", "mine").code == 0
     ((effect, table),) = (section.parts for section in sections())
     assert [line[0] for line in effect.table.text[2:4]] == ["0.2", "0.1"]
     stored = (RELEASED.parent / "changed.md").read_text(encoding="utf-8").splitlines()[3:]

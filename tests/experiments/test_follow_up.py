@@ -13,6 +13,7 @@ import pytest
 from matplotlib.colors import to_rgb
 from scipy import stats
 
+from aldsgd.logs import final_values, paired_gains
 from aldsgd.plots import palette, style
 from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
@@ -63,14 +64,16 @@ def test_a_variant_stands_beside_al_dsgd_and_its_baseline_in_each_script(script,
         write_run(
             tmp_path, trial.config, [0.75 if is_variant(trial.config) else 0.5 if "AL" in trial.label else 0.375] * 8
         )
-    results = script.STUDY.load(tmp_path, "smoke", overrides={"methods": [VARIANT]}, seeds=[0])
-    variants = [row for row in results.rows if is_variant(row.config)]
+    log = script.STUDY.load(tmp_path, "smoke", overrides={"methods": [VARIANT]}, seeds=[0])
+    runs = final_values(log)
+    variants = runs[runs["algorithm"] == VARIANT]
     declared = {trial.config.core for trial in script.trials("smoke") if trial.config.method == "aldsgd"}
-    assert {row.config.core for row in variants} == declared
-    for row in variants:
-        assert results.original_of(row).config.key == row.config.but(method="aldsgd").key
-        assert results.gain(row, "mean").mean == 0.375
-    pairs = [line for line in script.STUDY.table(results).text if line[0].startswith("Smoothed minus AL-DSGD")]
+    assert set(variants["core"]) == declared
+    for over, gain in (("baseline", 0.375), ("original", 0.25)):
+        assert paired_gains(runs, ["mean"], over).query("algorithm == @VARIANT")["mean"].tolist() == [gain] * len(
+            variants
+        )
+    pairs = [line for line in script.STUDY.table(log).text if line[0].startswith("Smoothed minus AL-DSGD")]
     expected = "+18.75" if script is convergence else "+25.00"  # a made-up curve averages 3/4 of its final value
     assert pairs and {cell for line in pairs for cell in line[1:]} - {""} == {expected}
 

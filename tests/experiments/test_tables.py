@@ -338,7 +338,7 @@ def test_errors_take_one_line(small, tmp_path, capsys):
         (["--results", str(small), "--out", "/dev/null"], "is not a regular file"),
         (
             ["--results", str(small), "--table", "../quickstart"],
-            "unknown table '../quickstart'; choose one of: main_result, paper_final_accuracy",
+            "unknown table '../quickstart'; choose one of: main_result, final_accuracy",
         ),
         (["--results", str(tmp_path / "typo"), "--table", "claim_verdicts"], "no results folder"),
         (["--results", str(small), "--into", str(next((small / "runs").iterdir()))], "no table to renew"),
