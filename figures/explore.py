@@ -14,6 +14,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.tables.curves import Quantity
+from aldsgd.tables.headings import shown_label
 from experiments.report.selections import baseline_first, distinct, log_of, rows_of
 from experiments.report.study_table import study_runs
 from experiments.running.record import graph_of
@@ -80,7 +81,7 @@ def plot_on_graphs(log: pd.DataFrame) -> Figure:
         nodes = nx.draw_networkx_nodes(graph, places, ax=axes, node_size=sizes, node_color=colors, **scale)
         for worker, place in places.items():  # beside its disc, where it can be read with every colour
             axes.annotate(str(worker), place * 1.32, ha="center", va="center", fontsize=style.small())
-        title = f"{style.verbatim(run.method)}, seed {run.seed}" + " (diverged)" * run.diverged
+        title = f"{style.verbatim(shown_label(run.method))}, seed {run.seed}" + " (diverged)" * run.diverged
         axes.set(title=title, xlim=(-1.5, 1.5), ylim=(-1.5, 1.5))
         axes.set_axis_off()
     bar = figure.colorbar(nodes, ax=list(panels), location="bottom", shrink=0.5, aspect=30)

@@ -188,6 +188,7 @@ def within_percent(axes: Axes) -> None:
 def epoch_axis(axes: Axes) -> None:
     """A horizontal axis of whole epochs."""
     axes.set_xlabel("epoch")
+    axes.tick_params(axis="x", labelsize=rcParams["xtick.labelsize"])  # the number of ticks follows from it
     axes.xaxis.set_major_locator(MaxNLocator("auto", integer=True, steps=[1, 2, 5, 10]))
 
 
