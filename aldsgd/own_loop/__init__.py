@@ -33,6 +33,7 @@ from aldsgd.own_loop.membership import Members
 from aldsgd.own_loop.method_state import OWN, Memory, first_group, fresh, joined, parted, remembered, restore
 from aldsgd.own_loop.model_row import Trained, begun, chosen, looks
 from aldsgd.own_loop.one_worker import GO_ON, Alone, OneWorkerNetwork, meet
+from aldsgd.own_loop.replicas import as_single_process, keep_checkpoints_apart
 from aldsgd.own_loop.wrapped_optimizer import Move, OptimizerProxy, check_unwrapped, check_wrapped, fitting, pretended
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking.source_digests import source_digests
@@ -165,6 +166,8 @@ class DecentralizedOptimizer(OptimizerProxy):
                 f"{n} workers on {self.world.size} processes; start as many processes as workers"
                 f" (torchrun --nproc_per_node {n})"
             )
+        if n > 1:
+            keep_checkpoints_apart()
         self._network = LocalNetwork(1, self.world.device) if n == 1 else OneWorkerNetwork(self.world, self.exchanged)
 
     def _compare(self) -> None:
@@ -328,9 +331,10 @@ class DecentralizedOptimizer(OptimizerProxy):
 
         ``function`` gets a model in evaluation mode and returns one number. For ``calibration``, see ``averaged``.
         """
-        own = said(function, self.model)
+        with as_single_process():
+            own = said(function, self.model)
         self._tell_unsound()
-        with self.averaged(calibration):
+        with self.averaged(calibration), as_single_process():
             averaged = said(function, self.model)
         everyone = self.network.gather(torch.tensor([own], dtype=torch.float64)).tolist()
         if self.members is not None and self.members.again(self):

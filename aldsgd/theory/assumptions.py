@@ -5,10 +5,15 @@
 """
 
 import warnings
+from contextlib import nullcontext
 from typing import Any
 
+from threadpoolctl import threadpool_limits
+
+from aldsgd.support.machine import has_given_threads
 from aldsgd.theory.base_rows import WRONG_ROWS, check_edges, check_every_step, check_long_run, check_window
 from aldsgd.theory.bound_rows import WRONG_UPDATE, check_bound
+from aldsgd.theory.check_options import MOST_LED_WORKERS
 from aldsgd.theory.leader_rows import check_alpha_range, check_leaders
 from aldsgd.theory.leader_verdicts import LEADER_ROWS
 from aldsgd.theory.orders import CORE
@@ -82,6 +87,13 @@ def check_assumptions(
         setting = Setting(**options)
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
+    # On small matrices, further threads only spin, which stalls a machine that has other work.
+    is_small = setting.worker_count <= MOST_LED_WORKERS
+    with threadpool_limits(1, "blas") if is_small and not has_given_threads() else nullcontext():
+        return _check_all(setting, leaders=leaders)
+
+
+def _check_all(setting: Setting, *, leaders: bool) -> Checks:
     results = _check_base(setting)
     left_out = undefined("the leaders were left out")
     results["base_alpha_range"] = check_alpha_range(setting, results["base_rate"]) if leaders else left_out

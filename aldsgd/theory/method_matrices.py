@@ -32,6 +32,8 @@ WATCHED_KINDS = 32
 MOST_WATCHED_ENTRIES = 2**22
 #: Running a step takes about as long as reading one with so long a text.
 _SIZE_OF_A_RUN = 1024
+#: The same if a user's leaders are first computed and then replaced.
+_SIZE_WITH_ANY_LEADERS = 12288
 
 
 @dataclass(eq=False)
@@ -110,7 +112,7 @@ class Reading:
         def form_of(pair: tuple[Step, bytes]) -> Hashable:
             return _without_random_parts(pair[0]), pair[1]
 
-        size = max(self._size, _SIZE_OF_A_RUN + run.size**2)
+        size = max(self._size, (_SIZE_WITH_ANY_LEADERS if found.has_any_leaders else _SIZE_OF_A_RUN) + run.size**2)
         return read_timeline(step_and_result, self.steps, form_of=form_of, size=size)
 
     @cached_property

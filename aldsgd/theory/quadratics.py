@@ -1,8 +1,8 @@
 """Problems on which the theory's constants are known: quadratics with a common Hessian, non-convex logistic regression.
 
 Simulation is stacked over runs: X (R, n, d). A mixer maps (t, X, eta G, scores, rng) to the next X; the worker of
-smallest score (R, n) leads, anyone where it is None; scores (R, n, n) say what each worker finds of each. In the method
-a score is the loss of the same draw as the gradient, as a mini-batch gives both; other judges are there to compare.
+smallest score (R, n) leads, anyone where it is None. In the method a score is the loss of the same draw as the
+gradient, as a mini-batch gives both; other judges are there to compare.
 """
 
 from collections.abc import Callable
@@ -89,25 +89,11 @@ class Quadratics:
         """||grad F(x)||^2 for x (..., d)."""
         return np.square(self.hessian * (x - self.centres.mean(axis=0))).sum(axis=-1)
 
-    def sample(self, shape: tuple[int, int], rng: np.random.Generator) -> np.ndarray:
-        """Noise (R, n, d), one draw each for ``shape`` (R, n)."""
-        d = len(self.hessian)
-        return rng.standard_normal((*shape, d)) * np.sqrt(self.sigma2 / d)
-
-    def on(self, x: np.ndarray, noise: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """Losses (R, n) and gradients (R, n, d) at x (R, n, d), each of its draw of ``sample``."""
-        away = x - self.centres
-        losses = (0.5 * self.hessian * away + noise) * away
-        return losses.sum(axis=-1), self.hessian * away + noise
-
-    def judged(self, x: np.ndarray, noise: np.ndarray) -> np.ndarray:
-        """(R, n, n): [r, i, j] what worker i's draw of ``sample`` and its f_i make of model j of x (R, n, d)."""
-        away = x[:, None] - self.centres[:, None]
-        return ((0.5 * self.hessian * away + noise[:, :, None]) * away).sum(axis=-1)
-
     def draw(self, x: np.ndarray, rng: np.random.Generator) -> tuple[np.ndarray, np.ndarray]:
         """Losses (R, n) and gradients (R, n, d) at x (R, n, d), of one draw of noise."""
-        return self.on(x, self.sample(x.shape[:2], rng))
+        away, noise = x - self.centres, rng.standard_normal(x.shape) * np.sqrt(self.sigma2 / len(self.hessian))
+        losses = (0.5 * self.hessian * away + noise) * away
+        return losses.sum(axis=-1), self.hessian * away + noise
 
 
 def exact_trajectory(
@@ -255,7 +241,7 @@ def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:
         best = largest  # where nobody follows the best, any will do
         if b or f:
             score = rng.random(x.shape[:2]) if score is None else score
-            best = np.where(closed[event], score.reshape(len(x), -1, x.shape[1]), np.inf).argmin(axis=2)[:, :, None]
+            best = np.where(closed[event], score[:, None], np.inf).argmin(axis=2)[:, :, None]
         if f or h:
             best_x, largest_x = np.take_along_axis(x, best, axis=1), np.take_along_axis(x, largest, axis=1)
             x = x - f * (x - best_x) - h * (x - largest_x)

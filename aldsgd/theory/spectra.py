@@ -17,38 +17,22 @@ from scipy.sparse.csgraph import connected_components
 from aldsgd.graphs import Topology
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.weights import square
+from aldsgd.graphs.written_weights import SUM_TOLERANCE, clean_weights
 from aldsgd.support.errors import ConfigError
 
-TOLERANCE = 1e-8
 
-
-def check_rows(matrix: np.ndarray) -> np.ndarray:
-    """The matrix as float64 (n, n). Raises ConfigError, naming the row, unless it is finite and rows sum to one."""
-    matrix = square(matrix, "a mixing matrix")
-    if abs(matrix.sum(axis=0) - 1).max() <= TOLERANCE < abs(matrix.sum(axis=1) - 1).max():
-        raise ConfigError(
-            "columns of the mixing matrix sum to one, but rows do not: if it is push-sum's, give its transpose, of "
-            "several in reverse order, whose radius is that of push-sum"
-        )
-    for wrong, what in (
-        (~np.isfinite(matrix).all(axis=1), "holds a number that is not finite"),
-        (abs(matrix.sum(axis=1) - 1) > TOLERANCE, "does not sum to one"),
-    ):
-        if wrong.any():
-            raise ConfigError(
-                f"row {np.flatnonzero(wrong)[0]} of the mixing matrix {what}: put the rest on its diagonal"
-            )
-    return matrix
-
-
-def check_sequence(matrices: Any) -> list[np.ndarray]:
-    """The matrices of a period, or only one, checked each; ConfigError too where there is none or sizes differ."""
+def check_sequence(matrices: Any) -> np.ndarray:
+    """Return one matrix or a period of them as float64 (T, n, n). Raises ConfigError unless all rows sum to one."""
     alone = getattr(matrices, "ndim", 0) == 2 or (isinstance(matrices, list) and matrices and np.ndim(matrices[0]) == 1)
-    matrices = [check_rows(matrix) for matrix in ([matrices] if alone else matrices)]
-    sizes = [len(matrix) for matrix in matrices]
-    if not sizes or len(set(sizes)) > 1:
-        raise ConfigError(f"the matrices of a period must have one size, not {sizes or 'none at all'}")
-    return matrices
+    matrices = [square(matrix, "a mixing matrix") for matrix in ([matrices] if alone else matrices)]
+    if len(sizes := set(map(len, matrices))) != 1:
+        raise ConfigError(f"the matrices of a period must have one size, not {sorted(sizes) or 'none at all'}")
+    if len(wrong := np.argwhere(~(np.abs(np.sum(matrices, axis=2) - 1) <= SUM_TOLERANCE))):
+        raise ConfigError(
+            f"row {wrong[0, 1]} of the mixing matrix does not sum to one; if it is push-sum's, give its transpose, and "
+            "several in reverse order"
+        )
+    return clean_weights(np.array(matrices), exact=True)[0]
 
 
 def disagreement_basis(n: int) -> np.ndarray:

@@ -58,6 +58,6 @@ def setup(rank, workers, model):
             parameter.lerp_(received, share)
         end.record()
         torch.cuda.synchronize()
-        assert start.elapsed_time(end) >= 0
+        assert loss.device == torch.device("cuda", gpu) and start.elapsed_time(end) >= 0
 
     return train_step

@@ -340,3 +340,54 @@ def test_all_sites_have_the_categories_of_each(tmp_path):
     data = load(f"table:{tmp_path / 'b'}.csv", classes=("no", "yes"), table=table)
     assert data.train_inputs[:, 1:].unique(dim=0).shape == (2, 4)
     assert {*data.train_inputs[:, 3].tolist()} == {0.0, 1.0}
+
+
+#: Workers that differ, with libraries that take the processes of a group for replicas of one model.
+REPLICAS = """
+import torch.distributed.checkpoint as dcp
+from torch.distributed.checkpoint.state_dict import get_state_dict, set_state_dict
+from torchmetrics import MeanMetric
+
+
+def built():
+    model = nn.Sequential(nn.Linear(4, 3), nn.Linear(3, 1))
+    inner = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9)
+    return model, DecentralizedOptimizer(inner, model, LocalSGD(2, tau=3))
+
+
+def state_of(model, optimizer):
+    return dict(zip(("model", "optimizer"), get_state_dict(model, optimizer), strict=True))
+
+
+def through_a_metric(model):
+    metric = MeanMetric()
+    metric.update(model[1].bias)
+    return metric.compute()
+
+
+model, optimizer = built()
+for _ in range(4):
+    step(model, optimizer)
+own = everyone(model[1].bias).flatten().tolist()
+assert optimizer.evaluate(through_a_metric).workers == own and own[0] != own[1]
+
+for place, options in (("shared", {}), (f"own-{rank}", {"no_dist": True})):
+    dcp.save(state_of(model, optimizer), checkpoint_id=place, **options)
+    again, other = built()
+    dcp.load(state := state_of(again, other), checkpoint_id=place, **options)
+    set_state_dict(again, other, model_state_dict=state["model"], optim_state_dict=state["optimizer"])
+    torch.testing.assert_close(again.state_dict(), model.state_dict(), rtol=0, atol=0)
+    torch.testing.assert_close(other.state_dict()["state"], optimizer.state_dict()["state"], rtol=0, atol=0)
+    step(again, other)
+    assert other.taken == 5
+
+dcp.load({"model": again.state_dict()}, checkpoint_id="shared", no_dist=True)
+assert again[1].bias.item() == own[0], "a single process gets the first worker's model"
+"""
+
+
+@pytest.mark.long
+def test_torchmetrics_and_distributed_checkpoints_keep_the_workers_apart(tmp_path):
+    pytest.importorskip("torchmetrics", reason="it comes with Lightning")
+    done = launched.launch(tmp_path, SHARED + REPLICAS, 2)
+    assert done.returncode == 0, done.stderr

@@ -137,7 +137,7 @@ def test_a_matrix_of_ones_own():
 def test_push_sum_agrees_at_the_rate_of_the_transpose():
     rng = np.random.default_rng(1)
     one, two, three = (m / m.sum(axis=0) for m in rng.random((3, 4, 4)) + np.eye(4))
-    with pytest.raises(ConfigError, match="give its transpose, of several in reverse order"):
+    with pytest.raises(ConfigError, match="give its transpose, and several in reverse order"):
         spectra.period_contraction([one, two, three])
     found = spectra.period_contraction([three.T, two.T, one.T])["radius"]
     second = np.sort(abs(np.linalg.eigvals(three @ two @ one)))[-2]
@@ -224,11 +224,11 @@ def test_numbers_of_ones_own():
 
 def test_bad_input_is_named():
     with pytest.raises(ConfigError, match="row 1 .* does not sum to one"):
-        spectra.check_rows([[1, 0], [0.5, 0.4]])
-    with pytest.raises(ConfigError, match="row 0 .* not finite"):
-        spectra.check_rows([[np.nan, 0], [0.5, 0.5]])
+        spectra.period_contraction([[1, 0], [0.5, 0.4]])
+    with pytest.raises(ConfigError, match="row 0 .* does not sum to one"):
+        spectra.period_contraction([[np.nan, 0], [0.5, 0.5]])
     with pytest.raises(ConfigError, match="square"):
-        spectra.check_rows(np.ones((2, 3)) / 3)
+        spectra.period_contraction(np.ones((2, 3)) / 3)
     with pytest.raises(ConfigError, match=r"\[2, 3\]"):
         spectra.period_contraction([np.eye(2), np.eye(3)])
     with pytest.raises(ConfigError, match="one size"):

@@ -29,8 +29,10 @@ class _ProbeMode(TorchFunctionMode):
             kwargs["pin_memory"] = False
         if func is torch.Tensor.to and len(args) > 1:
             args = (args[0], _as_cpu(args[1]), *args[2:])
-        elif args and (func is torch._C._nn._parse_to or func is torch.device and type(args[0]) is int):
+        elif func is torch._C._nn._parse_to and args:
             args = (_as_cpu(args[0]), *args[1:])
+        elif func is torch.device and args and _as_cpu(args[0]) == "cpu" and not _is_called_by_torch():
+            args, kwargs = ("cpu",), {}  # since code compares it with the device of a tensor
         elif func in (torch.Tensor.backward, torch.autograd.backward):
             with self:  # which would otherwise be off in the hooks that communicate during the backward pass
                 return redispatch_function(func, types, args, kwargs)
@@ -41,6 +43,11 @@ class _ProbeMode(TorchFunctionMode):
                 raise
         with torch.no_grad():  # averaging that is taken from an optimizer's step expects this context
             return func(*args, **kwargs)
+
+
+def _is_called_by_torch() -> bool:
+    """Return whether torch has called the function that asks. It must see the real machine."""
+    return sys._getframe(2).f_globals.get("__name__", "").partition(".")[0] == "torch"
 
 
 def _as_cpu(device: Any) -> Any:
@@ -74,12 +81,11 @@ def _without(function: Callable[..., Any], *names: str) -> Callable[..., Any]:
 
 
 def _outside_torch(original: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function of its own for each original. torch keeps tables of them, and must see the real machine."""
+    """Return a new function for each original, because torch's compiler rejects two names of the same one."""
 
     @wraps(original, updated=())
     def call(*args: Any, **kwargs: Any) -> Any:
-        is_torch = sys._getframe(1).f_globals.get("__name__", "").partition(".")[0] == "torch"
-        return (original if is_torch else simulated)(*args, **kwargs)
+        return (original if _is_called_by_torch() else simulated)(*args, **kwargs)
 
     return call
 
