@@ -198,7 +198,7 @@ def judge_probe(recording: Recording) -> MixingSequence:
         note = f"The reading ended after {amount(len(recording), 'step')}, which is too early to see the long run."
         return recording.excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
     fades = _fades(recording)
-    note = _NO_PERIOD.format(name_steps(everything)) + " The weights shrink over these steps." * fades
+    note = _NO_PERIOD.format(name_steps(everything)) + " The weights shrink over these steps." * bool(fades)
     return recording.excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
 
 
