@@ -247,7 +247,7 @@ def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
         options.dataset = dataset
 
 
-def _with_workers(study: Study, workers: int) -> Study:
+def with_workers(study: Study, workers: int) -> Study:
     """Return the same runs with another number of workers, on a ring where the graph is one of the paper's eight."""
 
     def trials(preset: str, seed: int) -> list[Trial]:
@@ -276,7 +276,7 @@ def read_request(study: Study, options: Namespace) -> Request:
         options.workers = None
     check_options(study, options, changes)
     if options.workers:
-        study = _with_workers(with_extended(study)[-1], options.workers)
+        study = with_workers(with_extended(study)[-1], options.workers)
     presets = (with_extended(study)[-1] if options.details else study).seeds
     usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
     names_data = bool(options.data or options.download)

@@ -32,13 +32,13 @@ from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
 from experiments import quickstart, run
+from experiments.cli.request import with_workers
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution, parser
 from experiments.running.run_options import configuration, run_parser
 from experiments.shared import rates
-from experiments.shared.scales import resized
-from experiments.studies.extended import sparsity
 from experiments.studies.robustness import cifar10_short
+from experiments.study.catalogue import study_named
 from tests.helpers.calling import SHORT, call, files
 
 ROOT = Path(__file__).parents[2]
@@ -112,12 +112,11 @@ def test_damaged_data_is_named(tmp_path):
 
 def test_an_experiment_has_as_many_workers_as_asked_for(monkeypatch):
     """All its methods, with nothing else changed; where graphs are what is compared, nothing would be left."""
-    for (label, own), (other, config) in zip(
-        quickstart.configurations("cpu", 3), resized(quickstart.configurations, 12)("cpu", 3), strict=True
-    ):
-        assert label == other and config == own.but(workers=12, graph="ring")
+    resized = with_workers(quickstart.STUDY, 12).trials_of_seed("cpu", 3)
+    for (label, own), trial in zip(quickstart.configurations("cpu", 3), resized, strict=True):
+        assert label == trial.label and trial.config == own.but(workers=12, graph="ring")
     with pytest.raises(ConfigError, match="compare methods, with python -m experiments.convergence --workers 12"):
-        resized(sparsity.configurations, 12)("cpu", 3)
+        with_workers(study_named("sparsity_extended"), 12).trials_of_seed("cpu", 3)
 
 
 def check_quickstart(results: Path) -> None:
@@ -233,10 +232,9 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
 def planned_by_all(preset, only=None, seeds=None):
     """Return the runs of each stored list that ``experiments.all`` plans, and its notes."""
     options = Namespace(preset=preset, seeds=seeds, link=None)
-    plans, notes = all_experiments.plan_commands(all_experiments.select_commands(only), options, "none")
-    return {
-        own[-1].name: own[-1].runs for own in plans.values() if own[-1].name not in ("replication", "causes")
-    }, notes
+    studies = [study for study in all_experiments.select_studies(only) if study.is_listed]
+    run_lists, notes = all_experiments.plan_studies(studies, options, "none")
+    return {run_list.name: run_list.runs for run_list in run_lists}, notes
 
 
 @pytest.mark.long
@@ -278,8 +276,8 @@ def test_what_would_train_nothing_or_all_twice_is_refused_before(monkeypatch, tm
 
 def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch):
     monkeypatch.delitem(rates.by_setting("own_rates")["momentum"], "D-PSGD")
-    planned, (note,) = planned_by_all("mid", ["sparsity", "momentum"], seeds=[0])
-    assert list(planned) == ["sparsity"] and len(planned["sparsity"]) == 8
+    planned, (note,) = planned_by_all("mid", ["sparsity_extended", "momentum"], seeds=[0])
+    assert list(planned) == ["sparsity_extended"] and len(planned["sparsity_extended"]) == 8
     assert note.startswith("momentum is left out: no learning rate has been chosen for D-PSGD in momentum; run")
 
 

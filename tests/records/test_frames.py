@@ -62,7 +62,7 @@ def test_saved_results_are_paired_with_the_runs_of_a_command(tmp_path):
     table = pd.read_csv(io.StringIO(ended.out), comment="#")
     ends = read_results(tmp_path).groupby("label")["mean_accuracy"].mean()
     assert table["runs"].tolist() == ["D-PSGD", "mine"] and table["seeds"].tolist() == [2, 2] and not ended.err
-    assert table["mean, less D-PSGD's, mean"][1] == pytest.approx(100 * (ends["mine"] - ends["dpsgd"]), abs=1e-3)
+    assert table["mean worker, minus D-PSGD, mean"][1] == pytest.approx(100 * (ends["mine"] - ends["dpsgd"]), abs=1e-3)
     assert {log.label for log in logs_outside_experiments(tmp_path)} == {"D-PSGD", "mine"}
 
 
