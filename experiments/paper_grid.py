@@ -102,9 +102,8 @@ def comparison(lines: list[Line], precision: str, folder: str) -> str:
         if 0 < len(pairs) < MIN_PAIRS:
             printed.append(f"{label}: {len(pairs)} pairs of seeds, {MIN_PAIRS} are needed")
         for name in COMPARED if len(pairs) >= MIN_PAIRS else ():
-            gain = paired_interval(
-                *([final[f"{name}_accuracy"] for final in side] for side in zip(*pairs, strict=True))
-            )
+            others, references = ([final[f"{name}_accuracy"] for final in side] for side in zip(*pairs, strict=True))
+            gain = paired_interval(others, references)
             inside = "EXCLUDES 0" if abs(gain.mean) > gain.half_width else "contains 0"
             printed.append(
                 f"{label}: {name}_accuracy {gain.mean:+.4f} ± {gain.half_width:.4f} ({len(pairs)} seeds) {inside}"

@@ -41,6 +41,11 @@ def without_spinning() -> Iterator[None]:
         yield
 
 
+def _start_helper(threads: int) -> None:
+    torch.get_num_threads()  # a thread's first call of torch would replace the number by the process's latest one
+    torch.set_num_threads(threads)
+
+
 class Team(ThreadPoolExecutor):
     """The calling thread and ``size - 1`` helpers, each of which takes the next worker that waits.
 
@@ -51,7 +56,7 @@ class Team(ThreadPoolExecutor):
     """
 
     def __init__(self, size: int, each: int, *, takes_turns: bool) -> None:
-        super().__init__(size - 1, initializer=lambda: (torch.get_num_threads(), torch.set_num_threads(each)))
+        super().__init__(size - 1, initializer=_start_helper, initargs=(each,))
         self.size, self.each, self.takes_turns = size, each, takes_turns
         self._turn, self._own = threading.Lock(), threading.local()
 

@@ -2,7 +2,7 @@
 
   python -m experiments.tools.bench --data DIR
 
-Run it on an idle machine. It takes about five minutes, and writes bench/speed.csv. It compares:
+Run it on an idle machine. It takes about six minutes, and writes bench/speed.csv. It compares:
 
 - train and Trainer with the same work in plain PyTorch, on random data, also as two copies that share the cores;
 - Trainer and DecentralizedOptimizer on two processes with DistributedDataParallel;
