@@ -33,13 +33,7 @@ _MATH = r"\b(?P<coefficient>w|λ|lambda)_(?P<leader>N|τ|tau)\b|(?P<sign>(?<!\w)
 IN_TEXT = re.compile("|".join([_MATH, *map(re.escape, LATEX), "-(?=-)|'(?=')", r"[^\x00-\x7f]"]))
 #: Pattern -> replacement, in this order, for a caption in a paper, whose readers know none of this repository's names.
 FOR_PRINT = {
-    r"^[a-z][\w.]*: (preset \w+[,.] )?": "",
-    r"Preset smoke only shows": "This smoke test only shows",
-    r"Preset cpu is": "This setting is",
-    r"Preset paper uses": "These runs use",
-    r"Preset (mid|long) uses": "These runs use",
-    r"This preset is": "This is",
-    r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
+    r"^[a-z][\w.]*: ": "",
     r"; docs/\w+\.md has the measurement": "",
     r" \(`experiments\.\w+`\)": "",
     r": [\w/]+\.(py|md|toml)(?=\.( |$))": ": see the repository",
@@ -75,7 +69,7 @@ def escape_latex(text: str) -> str:
 
 
 def for_print(text: str) -> str:
-    """Rewrite a caption for a paper: without names of scripts, presets or files."""
+    """Rewrite a caption for a paper: without names of scripts or files."""
     for pattern, replacement in FOR_PRINT.items():
         text = re.sub(pattern, replacement, text)
     text = text.strip()

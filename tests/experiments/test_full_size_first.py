@@ -44,7 +44,7 @@ def test_a_script_shows_both_presets(script, both, tmp_path, monkeypatch):
     assert out.count("Does AL-DSGD improve MATCHA") == (script is final_accuracy)
     assert "The table below shows" not in out
     name = script.STUDY.output
-    assert {path.stem for path in tmp_path.glob("*.pdf")} == {f"{name}_paper", f"{name}_mid"}
+    assert {path.stem for path in tmp_path.glob("*.pdf")} == {f"{name}.paper", f"{name}.mid"}
     assert 2 not in exit_codes  # nobody has asked for the other full-size runs
 
 
@@ -78,7 +78,7 @@ def test_another_preset_points_to_both_presets_of_the_readme(script, both):
 def test_the_plain_name_stays_with_mid_until_every_row_has_a_full_size_run(counts, default, suffixes, tmp_path):
     for preset, count in counts.items():
         record(tmp_path, preset, count=count)
-    assert convergence.STUDY.load(tmp_path).preset == default
+    assert convergence.STUDY.default_preset(tmp_path) == default
     assert convergence.STUDY.output_names(tmp_path) == [f"paper_convergence{suffix}" for suffix in suffixes]
 
 

@@ -44,6 +44,11 @@ def test_a_group_heading_spans_the_table():
     assert r"\multicolumn{2}{@{}l@{}}{\textbf{On equal terms}} \\" in to_latex(Table.of("", rows))
 
 
+def test_the_best_cell_is_bold_and_a_name_is_not():
+    text = to_latex(Table.of("", [{"method": "mine (best)", "accuracy": "84.0 (best)"}]))
+    assert r"mine (best) & \textbf{84.0}" in text
+
+
 def test_coefficients_are_set_as_symbols_and_other_names_as_text():
     caption = figure_caption("With lambda_tau, w_N and λ_N, new_Net gains 5 %.", "my figure")
     expected = r"\caption{With $\lambda_\tau$, $w_N$ and $\lambda_N$, new\_Net gains 5 \%.}", r"\label{fig:my-figure}"
@@ -51,14 +56,8 @@ def test_coefficients_are_set_as_symbols_and_other_names_as_text():
 
 
 def test_a_printed_caption_has_no_internal_names():
-    caption = (
-        "final_accuracy: preset mid, CIFAR-10, small ResNet, 8 workers, 20 epochs, 2 seeds (0, 1). Preset mid uses a "
-        "small network and fewer epochs than the paper. Every measure: CLAIMS.md."
-    )
-    assert for_print(caption) == (
-        "CIFAR-10, small ResNet, 8 workers, 20 epochs, 2 seeds. These runs use a small network and fewer epochs than "
-        "the paper. Every measure: see the repository."
-    )
+    caption = "gain: the worst worker's gain (`experiments.sparsity`). Every measure: CLAIMS.md."
+    assert for_print(caption) == "The worst worker's gain. Every measure: see the repository."
 
 
 @pytest.mark.long

@@ -251,5 +251,5 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
 
 
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():
-    printed = paper_tables.render("main_result_extended.paper", ROOT / "results")
-    assert "`python -m experiments.main_result --preset paper --details --data DIR`" in printed
+    with pytest.raises(ConfigError, match="python -m experiments.main_result(?=.* --details)(?=.* --preset paper)"):
+        paper_tables.render("main_result_extended.paper", ROOT / "results")

@@ -144,7 +144,7 @@ def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what
     assert "Changed: epochs = 1, lambda_N" in ended.out and "need not hold on CIFAR" in ended.out
     assert "Effect of lambda_N = 0.1" in ended.out and "To train the default" not in ended.out
     (remembered,) = changed_experiments(here / "my_results")
-    assert "--lambda-n" in remembered.changes and remembered.comparisons[0].default_values == {"p1": 0.2}
+    assert "--lambda-n" in remembered.changes and remembered.comparisons[0].default.values == {"p1": 0.2}
     again = run_study(main_result, "--lambda-n", "0.1", *QUICK)
     assert "trains on" not in again.out and "Effect of lambda_N = 0.1" in again.out
     assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()
@@ -287,7 +287,7 @@ def test_the_readme_has_a_row_for_each_script():
 @every_script
 @pytest.mark.parametrize("diverges", ["aldsgd", "dpsgd"])
 def test_a_diverged_seed_is_marked_and_leaves_no_mean_or_gain(script, diverges, tmp_path):
-    for run in script.STUDY.planned_runs("smoke"):
+    for run in {run.config.key: run for run in script.STUDY.planned_runs("smoke")}.values():
         has_diverged = run.config.method == diverges and run.seed == 1
         write_run(tmp_path, run.config, [0.125 if has_diverged else 0.5] * 8, diverged=has_diverged)
     table = script.STUDY.recorded_table(tmp_path, "smoke")

@@ -12,13 +12,13 @@ from aldsgd.records.listings import MissingRuns, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
 from experiments import main_result, paper_grid, quickstart
+from experiments.report.missing import require_log
 from experiments.report.named import table
 from experiments.running import estimate, timing
 from experiments.running.cost import ONE_GPU, describe_cost, format_costs, jobs_of
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.options import Execution
 from experiments.settings import CPU, MID, PAPER, SMOKE
-from figures.paper import main_result as main_figure
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import NAME, pretended
@@ -136,10 +136,10 @@ def test_the_cheapest_rerun_of_the_guide_is_that_of_its_command():
 
 def test_an_error_for_missing_runs_gives_their_time(tmp_path):
     with pytest.raises(MissingRuns, match=r"hours on one NVIDIA H200.* --preset paper --data DIR --results "):
-        main_figure.draw(tmp_path, tmp_path, preset="paper")
+        require_log("main_result", tmp_path, "paper")
     write_experiment(tmp_path, "other", "smoke", [("D-PSGD", 0, SMOKE.record())])
     cost = describe_cost(run.config for run in quickstart.STUDY.planned_runs("cpu"))
-    with pytest.raises(MissingRuns, match=f"make it with .*quickstart.*  # {re.escape(cost)}$"):
+    with pytest.raises(MissingRuns, match=f"{re.escape(cost)} To train .* experiments.quickstart --preset cpu"):
         table("quickstart", tmp_path)
 
 

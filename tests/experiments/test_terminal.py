@@ -51,14 +51,14 @@ def test_tables_fit(name):
 def test_a_comparison_shows_its_main_columns():
     whole = named("quickstart", RESULTS)
     texts = dict(zip(whole.text[0], zip(*whole.text[1:], strict=True), strict=True))
-    lines = to_terminal(whole, 80).split("\n")
+    lines = to_terminal(whole._replace(title=""), 80).split("\n")
     rule = next(i for i, line in enumerate(lines) if set(line) == {"-", " "})
     starts = [i for i in range(len(lines[rule])) if lines[rule][max(i - 1, 0)] == " " and lines[rule][i] == "-"]
     cells = [[line[a:b].strip() for a, b in zip([0, *starts], [*starts, None], strict=True)] for line in lines]
     heads = [" ".join(filter(None, column)) for column in zip(*cells[2:rule], strict=True)]
-    assert heads == ["method", "worst worker (%)", "mean worker (%)", "worst worker, minus D-PSGD", "MB sent"]
+    assert heads[1:] == ["worst worker (%)", "mean worker (%)", "worst worker, minus D-PSGD", "MB sent"]
     rows = list(zip(*cells[rule + 1 : -2], strict=True))
-    assert rows[0] == texts["method"]
+    assert rows[0] == texts[heads[0]]
     assert rows[3] == texts["worst worker, minus D-PSGD"] and rows[4] == texts["MB sent"]
     assert rows[1] == tuple(cell.split(" ± ")[0] for cell in texts["worst worker (%)"])
 
@@ -96,7 +96,8 @@ def test_a_script_prints_what_fits(terminal, monkeypatch, capsys):
     for options, layout in ([], "terminal"), (["--wide"], "markdown"):
         monkeypatch.setattr(sys, "argv", ["quickstart", "--results", str(RESULTS), *options])
         script(quickstart.__file__, quickstart.__doc__, quickstart.configurations)
-        assert capsys.readouterr().out.endswith(paper_tables.render("quickstart", RESULTS, layout) + "\n")
+        rows = paper_tables.render("quickstart", RESULTS, layout).split("\n\n")[2]  # after the title and the caption
+        assert "all-reduce" in rows and rows in capsys.readouterr().out
     runs = ["dataset=digits,method=dpsgd,epochs=30", "dataset=digits,method=allreduce,epochs=30"]
     code, out, _ = call(compare, *runs, "--results", str(RESULTS))
     assert code == 0 and max(map(len, out.splitlines())) > 100

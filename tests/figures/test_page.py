@@ -404,10 +404,10 @@ def page_of(folder, open_page):
 
 @pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
 def test_a_page_has_the_scripts_that_were_run_and_begins_each_with_its_warnings(tmp_path, open_page):
-    for script in (final_accuracy, sparsity):  # three others have only runs of these
-        for run in script.STUDY.planned_runs("smoke"):
-            has_diverged = run.config.method == "matcha" and run.seed == 1
-            write_run(tmp_path / "mine", run.config, [0.5] * 8, diverged=has_diverged)
+    scripts = final_accuracy, sparsity  # two others have only runs of these
+    for config in {run.config.key: run.config for each in scripts for run in each.STUDY.planned_runs("smoke")}.values():
+        write_run(tmp_path / "mine", config, [0.5] * 8, diverged=config.method == "matcha" and config.seed == 1)
+    for script in scripts:
         assert run_study(script, "--preset", "smoke", "--results", tmp_path / "mine").code == 0
     page = page_of(tmp_path / "mine", open_page)
     names = page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)")
