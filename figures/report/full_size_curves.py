@@ -23,7 +23,7 @@ def draw(points: pd.DataFrame) -> Figure:
     frame = points[[*curve, "seed"]].assign(value=100 * points["mean"], gigabytes_sent=points["logical_bytes"] / 1e9)
     drawn = seeds.complete(frame, curve).groupby(curve, as_index=False, sort=False).mean()
     targets, looks = 100 * points.groupby("level", sort=False)["target"].first(), palette.looks(points)
-    drawing, grid = style.grid(2, len(targets), 5.0, 2.0, across=len(targets), sharex="row", sharey="all")
+    drawing, grid = style.grid(2, len(targets), 5.0, 1.95, across=len(targets), sharex="row", sharey="all")
     for (by_epoch, by_bytes), (level, target) in zip(grid.T, targets.items(), strict=True):
         for axes, x in ((by_epoch, "epoch"), (by_bytes, "gigabytes_sent")):
             sns.lineplot(drawn[drawn["level"] == level], x=x, y="value", **palette.semantics(looks), ax=axes)

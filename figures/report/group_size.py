@@ -77,7 +77,7 @@ def plot_prediction(axes: Axes) -> list[Artist]:
 def draw(ends: pd.DataFrame) -> Figure:
     frame = (100 * ends.groupby([*POINT, "seed"], sort=False)["test_accuracy"].mean()).reset_index(name="value")
     networks = seeds.complete(frame, POINT).groupby(["model", "epochs"], sort=False)
-    drawing, grid = style.grid(1, max(1, len(networks)), 3.0, 2.2, sharex="all")
+    drawing, grid = style.grid(1, max(1, len(networks)), 3.0, 1.9, sharex="all")
     handles, prediction = {}, []
     for axes, ((model, epochs), points) in zip(grid.flat, networks, strict=False):
         prediction += plot_prediction(axes) if epochs == CIFAR10["paper"].epochs else []
