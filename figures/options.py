@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from aldsgd.plots.options import OUT_HELP, OWN_FIGURES, add_style_options, script_parser  # noqa: F401
+from aldsgd.plots.options import OUT_HELP, add_style_options, script_parser
 from experiments.running.options import Parser
 
 DESCRIPTION = """Draw the figures of all experiments and theory scripts from their recorded results.

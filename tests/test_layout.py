@@ -47,7 +47,7 @@ LAYERS = [
     ["experiments.study"],
     ["experiments.report"],
     ["experiments.studies.common"],
-    ["figures", "aldsgd.plots.command"],  # which finds the logs of a folder if it is given none
+    ["figures"],
     ["experiments.cli", "experiments.running.script"],
     ["experiments", "paper_tables", "theory_report"],
 ]

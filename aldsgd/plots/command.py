@@ -3,8 +3,8 @@
 import sys
 import warnings
 from collections.abc import Sequence
-from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pandas as pd
 
@@ -26,16 +26,21 @@ def keep_named(log: pd.DataFrame, column: str, names: Sequence[str] | None) -> p
     return values.select(log, log[column].isin([known[name.casefold()] for name in names]))
 
 
-def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None) -> int:
-    """Run a plotting script, whose files are called NAME.PRESET. An error is one line and exit code 2."""
+def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None, *, find_log: str = "") -> int:
+    """Run a plotting script, whose files are called NAME.PRESET. An error is one line and exit code 2.
+
+    If no log is given, the function "module:name" of ``find_log`` returns one, and its file name, from ``--results``.
+    """
     warnings.formatwarning = lambda message, *_args, **_kwargs: f"warning: {message}\n"
     try:
         options = script_parser().parse_args(arguments)
         if options.log:
             log = read_log(options.log)
             stem = f"{name}.{options.log.stem.removeprefix(f'{log.study.iloc[0]}.')}"
+        elif find_log:
+            log, stem = resolve_name(find_log)(name, options.results)
         else:
-            log, stem = import_module("figures.catalogue").recorded_log(name, options.results)
+            raise ConfigError("name the CSV log to draw")
         log = keep_named(keep_named(log, "comparison", options.comparison), "method", options.methods)
         with sheets.requested(options.figure_width, options.figure_style) as width:
             written = style.draw(plot, log, output_folder(options.out, width) / stem, width)

@@ -75,4 +75,4 @@ def plot(log: pd.DataFrame, notes: str = "") -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "paper_ablation"))
+    sys.exit(main(plot, "paper_ablation", find_log="figures.catalogue:recorded_log"))

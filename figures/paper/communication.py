@@ -58,4 +58,4 @@ def plot(log: pd.DataFrame) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "paper_communication"))
+    sys.exit(main(plot, "paper_communication", find_log="figures.catalogue:recorded_log"))

@@ -51,4 +51,4 @@ def plot(log: pd.DataFrame) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "paper_convergence"))
+    sys.exit(main(plot, "paper_convergence", find_log="figures.catalogue:recorded_log"))

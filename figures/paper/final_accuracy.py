@@ -73,4 +73,4 @@ def plot(log: pd.DataFrame) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "paper_final_accuracy"))
+    sys.exit(main(plot, "paper_final_accuracy", find_log="figures.catalogue:recorded_log"))

@@ -181,4 +181,4 @@ def plot(log: pd.DataFrame) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "main_result"))
+    sys.exit(main(plot, "main_result", find_log="figures.catalogue:recorded_log"))

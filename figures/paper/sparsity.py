@@ -76,4 +76,4 @@ def plot(log: pd.DataFrame) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(main(plot, "paper_sparsity"))
+    sys.exit(main(plot, "paper_sparsity", find_log="figures.catalogue:recorded_log"))

@@ -118,7 +118,7 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     assert NOTEBOOK.stat().st_size < 600_000
     root = ROOT / "results"
     for name in names(root):
-        count = len(read_experiment(root, name)["runs"])
+        count = len({run["key"] for run in read_experiment(root, name)["runs"]})
         assert re.search(rf"^\d+ +{name} +{count}$", said, re.MULTILINE), f"{name} has other runs now: {UPDATE}"
 
 

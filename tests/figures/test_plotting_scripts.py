@@ -79,6 +79,12 @@ def test_a_script_needs_only_its_log(name, tmp_path):
 
 
 @pytest.mark.long
+def test_without_a_log_a_script_draws_the_recorded_runs(tmp_path):
+    run_python(tmp_path, "-m", "figures.paper.ablation")
+    assert (tmp_path / "my_figures" / "paper_ablation.mid.pdf").exists()
+
+
+@pytest.mark.long
 def test_a_copy_in_the_users_own_folder_of_figures(tmp_path):
     (tmp_path / "figures").mkdir()
     source = (ROOT / "figures" / "paper" / "convergence.py").read_text(encoding="utf-8")
