@@ -109,7 +109,7 @@ def log_of_runs(row: Selection, metric: str | None = None) -> WorkerLog:
     if not first.on_curve.all() and column != "train_loss":
         about += f" The curves use {first.config['interim_images']:,} test samples, and the last epoch uses all."
         curve_end = first.curve["epoch"].max()
-    log.loc[log["diverged"], [column, "train_loss"]] = np.nan
+    log = log.assign(**{name: log[name].mask(log["diverged"]) for name in (column, "train_loss")})
     return WorkerLog(
         shown_label(row.label),
         _tidy(log, column, quantity),
