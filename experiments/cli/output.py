@@ -58,7 +58,9 @@ def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = 
 def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Sequence[int] = ()) -> None:
     """Print the table of a log that has runs, and leave its files to ``write_pending``. ``seeds`` are chosen ones."""
     table = study.table(log)
-    subject, setting, notes = table.caption.partition(describe_setting(log))
+    subject, setting, notes = (
+        table.caption.partition(describe_setting(log)) if table.concise else (table.caption, "", "")
+    )
     print_table(table._replace(caption=subject + setting), destination.wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)

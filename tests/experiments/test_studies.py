@@ -90,8 +90,8 @@ def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
     for seed in (0, 1):
         for label, config in larger.configurations("smoke", seed):
             with store.writer(config.record(), {}, ("accuracy",)) as writer:
-                workers = [{"epoch": 1, "step": 9, "worker": i, "test_loss": 0.5} for i in range(2)]
                 accuracy = config.lr + 0.01 * seed
+                workers = [{"epoch": 1, "step": 9, "worker": i, "test_accuracy": accuracy} for i in range(2)]
                 writer.append([*workers, {"epoch": 1, "step": 9, **network_row(accuracy, accuracy, accuracy, 0.0, 1)}])
                 writer.finish()
             entries.append((label, seed, config.record()))

@@ -125,7 +125,7 @@ def test_presets_are_listed_side_by_side_and_the_larger_is_shown(tmp_path, prese
         assert [label for label, _, _ in load_experiment(tmp_path, f"quickstart{name}")] == [preset]
     assert [shown(tmp_path, "quickstart", preset) for preset in presets] == [f"quickstart.{presets[0]}", "quickstart"]
     for preset in presets:
-        assert f"preset {preset}," in paper_tables.render(f"quickstart.{preset}", tmp_path)
+        assert f"preset {preset}**" in paper_tables.render(f"quickstart.{preset}", tmp_path)
     with pytest.raises(ConfigError, match="python -m experiments.quickstart --preset other"):
         read_experiment(tmp_path, "quickstart.other")
     path.write_text("half of a li")
