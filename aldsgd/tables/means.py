@@ -89,6 +89,8 @@ def _mean_cell(row: Sequence[_Run], name: str, column: Column, diverged: Collect
     subtracted = [(run.get(column.over), run["seed"]) for run in row]
     if column.over in row[0] and all(pd.isna(other) or not other for other, _ in subtracted):
         return column.cell(None)
+    if row[0].get("only_gains") is True and not column.over:
+        return column.cell(None)
     if count := sum(run["diverged"] for run in row):
         return column.cell(no_mean, _diverged(count, len(row)))
     if any(other in diverged for other in subtracted):
@@ -122,7 +124,7 @@ def mean_lines(
 ) -> list[Line]:
     """Return the rows of ``means_table``, for a table that has further rows or another arrangement."""
     # Plain dictionaries, since slicing a frame for each of thousands of cells takes seconds.
-    needed = {"block", "diverged", "seed", *keys, *columns, *(column.over for column in columns.values())}
+    needed = {"block", "diverged", "only_gains", "seed", *keys, *columns, *(column.over for column in columns.values())}
     blocks: dict[str, dict[tuple[str, ...], list[_Run]]] = {}
     for run in runs[[name for name in runs if name in needed]].to_dict("records"):
         names = tuple("" if pd.isna(run[key]) else str(run[key]) for key in keys)
@@ -163,8 +165,9 @@ def means_table(
     """Return the means over seeds, with rows and blocks in the order of the frame.
 
     Args:
-        runs: One row per run, with ``seed``, the keys and the quantities. Optional columns are ``diverged``, and
-            ``block``, the heading above the rows that are compared with each other.
+        runs: One row per run, with ``seed``, the keys and the quantities. Optional columns are ``diverged``;
+            ``block``, the heading above the rows that are compared with each other; and ``only_gains``, which is True
+            for a row whose other cells stay blank.
         columns: The name of each quantity, which is also its heading -> how it is written.
         caption: One paragraph.
         keys: The columns that name a row. A baseline is named by the first.

@@ -56,11 +56,11 @@ def test_a_comparison_shows_its_main_columns():
     starts = [i for i in range(len(lines[rule])) if lines[rule][max(i - 1, 0)] == " " and lines[rule][i] == "-"]
     cells = [[line[a:b].strip() for a, b in zip([0, *starts], [*starts, None], strict=True)] for line in lines]
     heads = [" ".join(filter(None, column)) for column in zip(*cells[2:rule], strict=True)]
-    assert heads[1:] == ["worst worker (%)", "mean worker (%)", "worst worker, minus D-PSGD", "MB sent"]
+    assert heads[1:] == ["worst worker", "mean worker", "worst worker, minus D-PSGD", "MB sent"]
     rows = list(zip(*cells[rule + 1 : -2], strict=True))
     assert rows[0] == texts[heads[0]]
     assert rows[3] == texts["worst worker, minus D-PSGD"] and rows[4] == texts["MB sent"]
-    assert rows[1] == tuple(cell.split(" ± ")[0] for cell in texts["worst worker (%)"])
+    assert rows[1] == tuple(cell.split(" ± ")[0] for cell in texts["worst worker"])
 
 
 def test_long_labels_are_wrapped_and_stay_whole():

@@ -24,7 +24,7 @@ def differences(runs: pd.DataFrame, over: str, gains: Mapping[str, str] = GAINS)
     """Return each run minus that of the method in the column ``over``, as rows of a table that have only gains."""
     pairs = paired_gains(runs, list(gains.values()), over)
     values = {heading: pairs[column] for heading, column in gains.items()}
-    return pairs[[*RUN, "block", "core", "diverged"]].assign(baseline=pairs[over], **values)
+    return pairs[[*RUN, "block", "core", "diverged"]].assign(baseline=pairs[over], only_gains=True, **values)
 
 
 def variant_name(method: str, core: str) -> str:
