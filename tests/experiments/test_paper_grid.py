@@ -27,12 +27,14 @@ from tests.helpers.pretended_gpu import GPU
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-#: What a machine that trains need not have: all that is asked for, but torch and NumPy.
+#: What a machine that trains need not have: all that is asked for, but torch with its own requirements, NumPy and pandas.
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 ASKED = [re.match(r"[\w-]+", needed)[0] for needed in PROJECT["dependencies"]]
 MODULES = {"scikit-learn": "sklearn", "beautifulsoup4": "bs4", "markdown-it-py": "markdown_it"}
 MISSING = tuple(
-    MODULES.get(name, name) for name in ASKED if name not in ("torch", "numpy", "filelock", "pillow", "networkx")
+    MODULES.get(name, name)
+    for name in ASKED
+    if name not in ("torch", "numpy", "filelock", "pillow", "networkx", "pandas")
 )
 
 
@@ -190,7 +192,7 @@ def test_it_runs_without_the_packages_a_gpu_machine_lacks(tmp_path):
     assert ran.returncode == 0 and ran.stdout == "9 rows\n", ran.stderr
 
 
-def test_a_run_needs_torch_and_numpy_alone(tmp_path):
+def test_a_run_needs_only_torch_numpy_and_pandas(tmp_path):
     (tmp_path / "mine.py").write_text(
         "import numpy as np\nfrom aldsgd import Data\n"
         "x, y = np.random.default_rng(0).random((64, 4)), np.arange(64) % 2\n"
