@@ -31,7 +31,7 @@ def whole(log: pd.DataFrame) -> pd.DataFrame:
 
 def drawable(log: pd.DataFrame) -> pd.DataFrame:
     """Return the runs that may be averaged, with the names of the legend, and their panel's title as ``block``."""
-    log = logs.mark_borrowed(log if log["apart"].all() else logs.pooled(log))
+    log = logs.mark_borrowed(select(log, ~log["apart"] | log["apart"].all()))
     blocks = log[logs.BLOCK].drop_duplicates()
     return log.assign(block=block_names(blocks).to_numpy()[log.groupby(logs.BLOCK, sort=False).ngroup()])
 

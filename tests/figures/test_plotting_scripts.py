@@ -163,6 +163,14 @@ def test_runs_that_a_rule_sets_apart_are_never_averaged_with_the_others(apart, d
     assert ("left out by a pre-registered rule" in style.caption_of(figure)) == (drawn == {0})
 
 
+def test_the_projects_runs_are_marked_beside_a_users_own():
+    log = log_of("main_result", "paper")
+    with style.sheet():
+        figure = plot_of("main_result")(log.assign(borrowed=log["baseline"] == ""))
+    assert set(style.SOURCES[figure]["baseline"].dropna()) == {legend_of(figure)[0]}
+    assert legend_of(figure)[0] == "authors' D-PSGD (baseline) (project's runs)"
+
+
 @pytest.fixture(scope="module")
 def cells():
     return pd.read_csv(ROOT / "results" / "sparsity.paper.csv", dtype=str, keep_default_na=False)
