@@ -99,6 +99,3 @@ FORMS = {
     "DOWNPOUR": "all-reduce", "LSGD, unequal steps": "LSGD", "asynchronous EASGD": "EASGD",
     "asynchronous EAMSGD": "EAMSGD",
 }  # fmt: skip
-#: The released code's D-PSGD, and AL-DSGD on its schedule; number of graphs in turn -> their names.
-SCHEDULED = ("D-PSGD (released schedule)", "AL-DSGD on released schedule")
-IN_TURN = {1: "graph A", 2: "graphs A and B"}

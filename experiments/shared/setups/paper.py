@@ -12,22 +12,6 @@ from experiments.shared.scales import method
 HEADLINE = ("D-PSGD", "AL-DSGD, three graphs")
 CONTROL = "D-PSGD, three graphs"
 
-#: Label -> what differs from AL-DSGD on D-PSGD with one graph.
-PARTS: dict[str, dict[str, Any]] = {
-    "weights only": {"p1": 0.0, "p2": 0.0},
-    "force only": {"c1": 0.0, "c2": 0.0},
-    "best worker only": {"c2": 0.0, "p2": 0.0},
-    "degree only": {"c1": 0.0, "p1": 0.0},
-    "weights and force": {},
-    "all (three graphs)": {"graphs": 3},
-    "printed order, force x 1": {"order": "printed", "force_scale": "one"},
-    "printed order, force x lr": {"order": "printed", "force_scale": "lr"},
-    "leaders at every 5th batch": {"period": 5},
-    "leaders at every 40th batch": {"period": 40},
-}
-#: A gain must exceed 1.5 points to count, and preset long needs three seeds for a verdict (docs/preregistration.md).
-MARGIN, LONG_SEEDS = 0.015, 3
-
 
 def cell(base: RunConfig, label: str, level: str, graphs: int) -> RunConfig:
     """Return the run of one method at one sparsity level, with this many rotating graphs."""

@@ -4,12 +4,26 @@ In the printed order, the pull precedes the averaging, as summaries of the paper
 and an MLP. There is no preset mid.
 """
 
+from typing import Any
+
 from experiments.report.study_table import beside_dpsgd
 from experiments.settings import MID_SEEDS
 from experiments.shared.scales import SMALL, Entry, method
-from experiments.shared.setups.paper import PARTS
 
 SEEDS = {preset: seeds for preset, seeds in MID_SEEDS.items() if preset != "mid"}
+#: Label -> what differs from AL-DSGD on D-PSGD with one graph.
+PARTS: dict[str, dict[str, Any]] = {
+    "weights only": {"p1": 0.0, "p2": 0.0},
+    "force only": {"c1": 0.0, "c2": 0.0},
+    "best worker only": {"c2": 0.0, "p2": 0.0},
+    "degree only": {"c1": 0.0, "p1": 0.0},
+    "weights and force": {},
+    "all (three graphs)": {"graphs": 3},
+    "printed order, force x 1": {"order": "printed", "force_scale": "one"},
+    "printed order, force x lr": {"order": "printed", "force_scale": "lr"},
+    "leaders at every 5th batch": {"period": 5},
+    "leaders at every 40th batch": {"period": 40},
+}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

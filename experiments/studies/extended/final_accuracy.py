@@ -45,7 +45,7 @@ from experiments.report.study_table import AT_RATES, MINUS_AUTHORS, beside_dpsgd
 from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
 from experiments.shared.scales import MAIN, Entry, every_method, method
-from experiments.shared.setups.paper import LONG_SEEDS, MARGIN
+from experiments.studies.extended.main_result import LONG_SEEDS, MARGIN
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 

@@ -32,11 +32,14 @@ from aldsgd.tables.setting import describe_setting, listed
 from experiments.report.evaluations import JUDGED_GAIN, cell_of, difference, select
 from experiments.report.study_table import ENDS, MEGABYTES, describe_values, study_runs, title_of
 from experiments.settings import CIFAR10, MID_SEEDS
-from experiments.shared.scales import IN_TURN, SCHEDULED, Entry, method
-from experiments.shared.setups.paper import LONG_SEEDS, MARGIN, islands
+from experiments.shared.scales import Entry, method
+from experiments.shared.setups.paper import islands
 
 SEEDS = MID_SEEDS | {"long": (0,)}
-PLAIN, LED = SCHEDULED
+#: A gain must exceed 1.5 points to count, and preset long needs three seeds for a verdict (docs/preregistration.md).
+MARGIN, LONG_SEEDS = 0.015, 3
+PLAIN, LED = "D-PSGD (released schedule)", "AL-DSGD on released schedule"
+IN_TURN = {1: "graph A", 2: "graphs A and B"}
 #: What is added -> (method, number of graphs) of the runs with it, and of those without it.
 ADDED = {
     "what rotation adds, without leaders": ((PLAIN, 2), (PLAIN, 1)),
@@ -58,7 +61,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     entries: list[Entry] = [
         (f"{label}, {graph_names}", method(base, label).but(graphs=num_graphs))
         for num_graphs, graph_names in IN_TURN.items()
-        for label in SCHEDULED
+        for label in (PLAIN, LED)
     ]
     return entries[:-1] if preset == "long" else entries
 
