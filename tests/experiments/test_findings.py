@@ -13,7 +13,9 @@ from experiments.report.paper.full_size import FullSizeRuns
 
 ROOT = Path(__file__).parents[2]
 RESULTS = ROOT / "results"
-FINDINGS, CLAIMS = ((ROOT / page).read_text(encoding="utf-8") for page in ("docs/findings.md", "CLAIMS.md"))
+FINDINGS, CLAIMS, REPORT = (
+    (ROOT / page).read_text(encoding="utf-8") for page in ("docs/findings.md", "CLAIMS.md", "docs/report.md")
+)
 WORST, AVERAGED = "worst worker, minus D-PSGD", "averaged model, minus D-PSGD"
 #: A sentence of the pages -> the function that compares it with the records.
 CHECKS = {}
@@ -169,6 +171,14 @@ def peak_of_the_gain():
     assert max(denser) < at_seven > at_five
 
 
+@sentence(
+    "so the sign is open.", "because the interval ends below 1, although it has fewer than the five planned seeds."
+)
+def leaders_at_full_size():
+    gain = FullSizeRuns.load(RESULTS).gain("al_dsgd", "worst", over="control")
+    assert gain.low < 0 < gain.high < 1 and gain.n < 5
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("texts", CHECKS, ids=lambda texts: CHECKS[texts].__name__)
 def test_the_records_support_the_sentence(texts):
@@ -177,7 +187,7 @@ def test_the_records_support_the_sentence(texts):
 
 def test_the_pages_have_these_sentences_and_no_other_finding():
     checked = {text for texts in CHECKS for text in texts}
-    pages = " ".join(f"{FINDINGS} {CLAIMS}".split())
+    pages = " ".join(f"{FINDINGS} {CLAIMS} {REPORT}".split())
     assert [text for text in checked if text not in pages] == []
     _, *findings = re.findall(r"^\| (.+?) \|", FINDINGS, re.MULTILINE)
     assert findings and set(findings) <= checked

@@ -152,12 +152,19 @@ def _describe_main_seeds(root: Path) -> str:
     return f"means over {span(counts)} seeds, with 95 % intervals" if max(counts) > 1 else "single runs"
 
 
+def _seeds_on_a_gpu(root: Path) -> str:
+    log = FullSizeRuns.load(root).log
+    seeds = sorted(log["seed"][log["device"] != "cpu"].unique())
+    return f"seed{'s' * (len(seeds) > 1)} {listed(seeds)}" if seeds else "no seed"
+
+
 def _leaders_verdict(root: Path) -> str:
     return rules.apply(rules.FURTHER, FullSizeRuns.load(root))[rules.LEADERS_QUESTION].outcome
 
 
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "seeds of the main result": _describe_main_seeds,
+    "seeds on a GPU": _seeds_on_a_gpu,
     "verdict on the leaders": _leaders_verdict,
     "lag of AL-DSGD": partial(_lags, name="al_dsgd"),
     "lag of the control": partial(_lags, name="control"),

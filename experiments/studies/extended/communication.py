@@ -64,7 +64,7 @@ def table(log: pd.DataFrame) -> Table:
     points = evaluations(log)
     targets = {graph: dpsgd_target(own) for graph, own in points.groupby("graph")} | {"": dpsgd_target(points)}
     first = points[points["on_curve"] & (points["mean"] >= points["graph"].map(targets))].drop_duplicates(RUN)
-    costs = {"epochs": first["epoch"], "MB to the target": first["logical_bytes"] / 1e6}
+    costs = {"epochs to the target": first["epoch"], "MB to the target": first["logical_bytes"] / 1e6}
     for gigabits, microseconds in LINKS:
         link = Link(microseconds / 1e6, gigabits * 1e9 / 8)
         costs[f"seconds at {gigabits} Gb/s, {microseconds} us latency"] = seconds_on(first, link)
@@ -82,7 +82,7 @@ def table(log: pd.DataFrame) -> Table:
         Measure("exchanges per step", lambda runs: runs["rounds"] / runs["step"], form="{:.2f}"),
         Measure("target (%)", lambda runs: 100 * runs["graph"].map(targets), form="{:.1f}"),
         Measure("seeds that reach it", reaching, form="{}"),
-        *(Measure(name, lambda runs, name=name: runs["key"].map(spent[name]), form=cost) for name in costs),
+        *(Measure(name.replace("epochs to the target", "epochs"), name, form=cost) for name in costs),
     ]
     note = (
         "Models per step: the bytes that all workers send together, in units of one model. With 8 workers, ring "
@@ -93,7 +93,7 @@ def table(log: pd.DataFrame) -> Table:
         "takes 10 ms per step."
     )
     plotted = "MB to the target", "models per step", [*costs][2]
-    shown = by_label(measures, note, plotted=plotted, explain_unit=False)(log)
+    shown = by_label(measures, note, plotted=plotted, explain_unit=False)(log.join(spent, on="key"))
     # One column already counts the seeds that miss the target.
     return shown._replace(
         rows=shown.rows.map(lambda cell: Estimate(None, missing="-") if "miss" in str(cell) else cell)
