@@ -18,11 +18,9 @@ import os
 import re
 import shutil
 import sys
-from collections import Counter
 from functools import partial
 from pathlib import Path
 
-from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
@@ -100,15 +98,8 @@ def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str
 
 
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
-    import pandas  # noqa: F401  # once, and not in each forked process
-
-    # The largest logs go first, or one process would be left alone with them at the end.
-    sizes: Counter[str] = Counter()
-    for path in (user_path(root) / "experiments").glob("*.jsonl"):
-        sizes[path.name.partition(".")[0]] += path.stat().st_size
-    order = sorted(found, key=lambda name: -sizes[name])
-    tables = dict(zip(order, run_all([partial(table, name, root) for name in order]), strict=True))
-    return join_tables({name: tables[name] for name in found}, layout, page_width)
+    tables = run_all([partial(table, name, root) for name in found])
+    return join_tables(dict(zip(found, tables, strict=True)), layout, page_width)
 
 
 def renew(text: str, root: Path | str = "results") -> str:
@@ -135,14 +126,6 @@ def renew(text: str, root: Path | str = "results") -> str:
     if not count + more:
         raise ConfigError("the text has no table to renew; mark one with <!-- table: NAME --> and <!-- end -->")
     return text
-
-
-def check_has_runs(root: Path) -> None:
-    """Raise ConfigError for a mistyped folder, in which no claim could be measured."""
-    try:
-        names(root)
-    except NoExperiments:  # the paper's tables need no list of runs
-        recorded_studies(root)
 
 
 def check_out(out: Path) -> None:
@@ -213,7 +196,6 @@ def main(arguments: list[str] | None = None) -> int:
             text = renew(old.replace("\r\n", "\n"), options.results)
             text = text.replace("\n", "\r\n") if "\r\n" in old else text
         elif options.claims:
-            check_has_runs(options.results)
             text = renew(CLAIMS_PAGE.read_text(encoding="utf-8"), options.results)
         else:
             name = "all" if options.table is None else options.table
