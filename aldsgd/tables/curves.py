@@ -131,8 +131,11 @@ def spent(run: Run, axis: str) -> np.ndarray:
 
 def column_of(run: Run, column: str) -> np.ndarray:
     """Return a column at each evaluation, and NaN once the run has diverged."""
-    reduce = {"worst_loss": np.max, "mean_loss": np.mean}.get(column)  # only the workers' rows have these
-    values = reduce(run.by_worker("test_loss"), axis=0) if reduce else run.series(column)
+    if column in ("worst_loss", "mean_loss"):  # only the workers' rows have these
+        losses = run.by_worker("test_loss")
+        values = losses.max(axis=0) if column == "worst_loss" else losses.mean(axis=0)
+    else:
+        values = run.series(column)
     return np.where(run.has_diverged, np.nan, values)
 
 

@@ -106,7 +106,7 @@ def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[Li
     """Return a table of final results, with what a reader needs to know of the search and the setting."""
     search, seeds = scores.search, len(scores.search.seeds)
     lost = [key for key in scores.by_key if key not in runs]
-    caption = [
+    sentences = [
         f"{subject}, over {seeds} paired seeds with 95 % intervals." if seeds > 1 else f"{subject}, of one seed.",
         describe_budget(search),
         f"All trials of {listed(lost)} diverged." if lost else "",
@@ -116,7 +116,7 @@ def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[Li
         f"{amount(len(search.tuning_seeds), 'seed')} that no final run uses. {describe_setting(search, runs)}"
     )
     notes, rule = shorten(note, MAX_NOTE, placeholder=" ..."), len(search.methods)
-    caption = " ".join(filter(None, caption))
+    caption = " ".join(filter(None, sentences))
     return table_of_lines(caption, lines, title="Tuned methods", notes=notes, rule_above=rule, **fields)
 
 

@@ -29,13 +29,13 @@ from experiments.report.layouts import print_table, to_latex
 from experiments.running.configuration import RunConfig
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Plan, Trial
 from experiments.study.catalogue import default_folder
 from experiments.study.changed import changed_experiments, remember
 from experiments.study.earlier_version import against_earlier_version
 from experiments.study.lookup import find_runs
 from experiments.study.overrides import as_flags
-from experiments.study.sweep import CODE, Plan, Sweep, make_sweep, planned_runs
+from experiments.study.sweep import CODE, Sweep, make_sweep, planned_runs
 
 NO_UNEDITED_RUNS = (
     "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "

@@ -16,11 +16,12 @@ from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, checked_format, one_line
 from aldsgd.tables.words import without_folder
+from experiments.shared.trials import Plan
 from experiments.study.catalogue import default_folder
 from experiments.study.lookup import find_runs
 from experiments.study.migrations import migrate_changed_settings
 from experiments.study.stored_trials import read_plan, store_plan, store_sweep
-from experiments.study.sweep import Plan, Point, Sweep, planned_runs, values_text
+from experiments.study.sweep import Point, Sweep, planned_runs, values_text
 
 if TYPE_CHECKING:
     import pandas as pd

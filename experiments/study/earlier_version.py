@@ -8,8 +8,9 @@ from typing import Any
 from aldsgd.records.keys import key
 from aldsgd.records.store import RunStore
 from experiments.running.record import named_code
+from experiments.shared.trials import Plan
 from experiments.study.stored_trials import RecordedConfig
-from experiments.study.sweep import CODE, Plan, Point, Sweep
+from experiments.study.sweep import CODE, Point, Sweep
 
 #: The fields of a record that have the hashes of the user's method, model and data function.
 _HASHES = ("method_source", "model_source", "data_source")

@@ -10,14 +10,14 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.tables.words import shareable
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Plan, Trial
 from experiments.study.catalogue import default_folder, study_named
 from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.overrides import Overrides, as_flags, describe
 from experiments.study.stored_trials import RecordedConfig, store_plan, store_sweep
-from experiments.study.sweep import Plan, make_sweep
+from experiments.study.sweep import make_sweep
 
 
 def _flatten(stored: Mapping[str, Any]) -> Overrides:

@@ -7,8 +7,8 @@ from aldsgd.method.catalogue import Method, Options
 from aldsgd.support.as_python import tuples
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.record import COMMON_OPTIONS
-from experiments.shared.trials import Trial
-from experiments.study.sweep import Plan, Sweep
+from experiments.shared.trials import Plan, Trial
+from experiments.study.sweep import Sweep
 
 
 class RecordedConfig(RunConfig):

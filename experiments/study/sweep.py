@@ -7,15 +7,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from aldsgd.tables.setting import block_names, listed
 from aldsgd.tables.words import symbol, without_folder
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Plan, Trial
 from experiments.study.changing import options_of
 from experiments.study.lookup import find_runs
 
 if TYPE_CHECKING:
     import pandas as pd
 
-#: Each row of a table, with the seeds that are planned for it.
-Plan = Sequence[tuple[Trial, Sequence[int]]]
 #: The name under which an edit of the source code appears among the settings.
 CODE = "code"
 #: Fields that differ only because another setting was changed.

@@ -133,11 +133,10 @@ def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
         models = {c.model for _, _, c in runs if c.dataset == "cifar10" and not c.train_images} & set(reached)
         head = " ".join(script_of(name).__doc__.split())
-        if "STUDY" in vars(script_of(name)):
-            head = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
-        assert all(reached[model] in head for model in models), name
-        found |= {name.removesuffix("_extended")} if models else set()
-    assert found >= {"final_accuracy", "convergence", "communication", "baseline_audit", "sparsity", "momentum"}
+        if models and not name.endswith("_extended"):
+            assert all(reached[model] in head for model in models), name
+            found.add(name)
+    assert found >= {"doubts", "half_rates", "momentum", "own_rates"}
 
 
 def test_smoke_presets_are_small(smoke):

@@ -29,7 +29,7 @@ from aldsgd.tables.headings import shown_label
 from aldsgd.tables.means import table_of_lines
 from aldsgd.tables.paired import Measure, paired_lines
 from aldsgd.tables.setting import describe_setting
-from experiments.report.study_table import MEAN, REFERENCE, describe_values, study_runs, title_of, versus
+from experiments.report.study_table import MEAN, REFERENCE, by_label, describe_values, study_runs, title_of, versus
 from experiments.report.tables.searches import best_rows
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
@@ -63,6 +63,8 @@ def table(log: pd.DataFrame) -> Table:
     """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
     runs = study_runs(log)
     runs = runs[runs["run"].map(lambda run: sweep_of(run.config)) == "lr"]
+    if runs.empty:  # the maps are trained first
+        return by_label([MEAN])(log)
     runs = runs.assign(configuration=runs["variant"].map(shown_label), condition=0)
     best = runs[runs["method"].isin(best_rows(runs, ["variant"])["method"])]
     gains = [
