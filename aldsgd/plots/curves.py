@@ -14,6 +14,7 @@ from aldsgd.logs import over_seeds
 from aldsgd.plots import palette, seeds, style
 from aldsgd.plots.palette import Look
 from aldsgd.support.errors import amount
+from aldsgd.tables.setting import span
 
 #: Of more curves than this, only a few have a colour and a name. The others are grey, and none has an interval.
 MOST_LOOKS = 12
@@ -120,7 +121,7 @@ def plot_curves(
     style.letter_panels(figure)
     source = values.drop(columns=["title", "x", "hidden"], errors="ignore").assign(panel=values["title"].map(letters))
     drawn = "Each value comes from a single run."
-    if values["seed"].nunique() > 1:
+    if (counts := values.groupby("method")["seed"].nunique()).max() > 1:
         spread = "bands span the seeds, and bars give" if bands else "bars and bands give"
-        drawn = f"Points are means over the seeds; {spread} the 95 % interval. Bars are shifted so as not to overlap."
+        drawn = f"Points are means over {span(counts, 'seed')}; {spread} the 95 % interval. Bars are shifted sideways."
     return style.describe(figure, source[["panel", *source.columns[:-1]]], *sentences[:1], drawn, *sentences[1:])

@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 from aldsgd.plots import seeds, style
 from aldsgd.plots.curves import draw_curves, looks_of
 from aldsgd.tables.headings import shown_label
-from aldsgd.tables.setting import describe_setting
+from aldsgd.tables.setting import describe_setting, span
 from experiments.report.study_table import study_runs
 from experiments.shared.setups.paper import sweep_of
 
@@ -55,5 +55,6 @@ def plot(log: pd.DataFrame) -> Figure:
         runs[["panel", "quantity", "method", "seed", "c1", "c2", "p1", "p2", "lr", "diverged", "value"]],
         "(a) and (b) show the mean worker under AL-DSGD, and × where a seed diverged; (b) applies the force before the "
         "averaging. In (c), bars give the 95 % interval, and a curve ends where a seed diverged.",
-        describe_setting(log),
+        f"Values are means over {span(runs.groupby('label').size(), 'seed')}.",
+        describe_setting(log.assign(diverged=False)),  # the panels mark those runs, which are too many to name
     )
