@@ -16,7 +16,6 @@ from aldsgd.theory.running_step import Draw, RunningStep, are_equal
 
 #: Steps that take random numbers are repeated so many times in all, to find a rare effect of them.
 _RANDOM_TRIALS = 1024
-_COUNTER = "it keeps a counter in its state"
 
 
 class Behaviour(NamedTuple):
@@ -62,7 +61,7 @@ def observe(method: Algorithm, lr: float, steps: dict[int, Step], length: int) -
         known = Behaviour(copies=_acting_copies(method, lr, filled, times), weight=weight)
         found = _compare_runs(method, lr, known, times, length)
         # If the runs agree once they have the same leaders, only the choice of leaders made them differ.
-        if found.obstacle and not found.obstacle.startswith(_COUNTER) and _has_own_leaders(method):
+        if found.obstacle and _has_own_leaders(method):
             known = known._replace(remembers_scores=True, has_any_leaders=True)
             found = _compare_runs(method, lr, known, times, length)
     return found._replace(reads_time=reads_time or found.reads_time, moves_mean=moves_mean)
@@ -137,15 +136,17 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
     def differs(t: int, draw: Draw, matrix: np.ndarray) -> bool:
         return not are_equal(fresh(t, draw).of_models, matrix)
 
-    # The last steps are taken twice, the second time with the counters that the end of the run would have.
-    for place, t in enumerate([*times, *times[-32:]] if resumed.memory else times):
+    # The last steps are taken twice more: while the counters advance to the end of the run, and at that end.
+    repeated = times[-32:] if resumed.memory else []
+    for place, t in enumerate([*times, *repeated, *repeated]):
         if place == len(times) // 2:
             halfway = {name: values.copy() for name, values in resumed.memory.items()}
         if place == len(times):
             counter = _find_counter(resumed, halfway, times)
-            for name, values in resumed.memory.items():
-                if name != found.weight and method.state[name] != "row":
-                    values += np.nan_to_num(values - halfway[name], posinf=0, neginf=0) * 2 * length / len(times)
+            names = [name for name in resumed.memory if name != found.weight and method.state[name] != "row"]
+            growth = {name: np.nan_to_num(resumed.memory[name] - halfway[name], posinf=0, neginf=0) for name in names}
+        for name in growth if len(times) <= place < len(times) + len(repeated) else ():
+            resumed.memory[name] += growth[name] * 2 * length / len(times) / len(repeated)
         draw, models = Draw.random(method.n, rng), 10 ** rng.uniform(-2, 2) * rng.standard_normal((size, size))
         matrix, response = fresh(t, draw).of_models, resumed(t, draw, models, resumes=True)
         if not are_equal(response.of_models, matrix @ models):
@@ -169,13 +170,14 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
             found = found._replace(reads_time=True)
     if resumed.network.has_seen_negative_weight:
         return Behaviour("its leaders depend on more than the losses, and no bound covers their negative weights")
-    return Behaviour(f"{_COUNTER} ({counter}), which may change any step") if counter else found
+    return Behaviour(f"it keeps a counter in its state ({counter}), which may change any step") if counter else found
 
 
 def _find_counter(run: RunningStep, earlier: dict[str, np.ndarray], times: Sequence[int]) -> str:
     """Return the name of a state that keeps growing by whole numbers, unless it may serve to choose leaders."""
-    if run.replaces_leaders or any(run.method.step(t).judge in run.method.state for t in times):
-        return ""
+    for step in map(run.method.step, times):
+        if step.judge in run.method.state or run.replaces_leaders and any(each.numbers for each in step.exchanges):
+            return ""
     growth = {name: values - earlier[name] for name, values in run.memory.items() if run.method.state[name] != "row"}
     return next((name for name, each in growth.items() if each.max() >= 1 and (each == each.round()).all()), "")
 

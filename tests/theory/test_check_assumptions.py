@@ -293,10 +293,10 @@ def test_the_answer_comes_first_and_only_failing_rows_are_explained():
     setting = Setting(graph=ring(4), lr=0.01)
     checks = check_assumptions(setting)
     text = as_text(setting, checks, width=400)
-    labels = [line.partition(":")[0] for line in text.splitlines()[:5]]
-    assert labels == ["Connected", "Edges", "Mean preserved", "Consensus", "Spectral gap"]
+    labels = [line.partition(":")[0] for line in text.splitlines()[:6]]
+    assert labels == ["Method", "Connected", "Edges", "Mean preserved", "Consensus", "Spectral gap"]
     assert [key for key, check in checks.items() if check.consequence in text] == []
-    assert "AL-DSGD" not in text and "w_N" not in text and checks["random_rate"].method == "none"
+    assert "AL-DSGD" not in text.partition("\n")[2] and "w_N" not in text and checks["random_rate"].method == "none"
     setting = Setting(graph=ring(4), lr=0.01, method="aldsgd")
     assert "NO is expected with leaders. Mixing moves" in as_text(setting, check_assumptions(setting), width=400)
 

@@ -197,6 +197,18 @@ class CautiousByNumbers(ByNumbers):
         state.x.lerp_(before, state.smooth)
 
 
+class PausingByNumbers(ByNumbers):
+    """Its leaders could read the counter, but it stops the mixing in the middle of the run."""
+
+    own = {"smooth": "number", "calls": "number"}
+
+    def update(self, step, state, gradients, local):
+        state.calls += 1
+        before = state.x.clone()
+        yield from super().update(step, state, gradients, local)
+        state.x = before.where((state.calls - 2000).abs() < 100, state.x)
+
+
 class Extrapolating(ByNumbers):
     def loss_leader(self, table):
         return 2 * super().loss_leader(table) - table.one_hot(table.losses.argmin(dim=1))
@@ -227,6 +239,7 @@ class CountingInState(ALDSGD):
     [
         (lambda: Cautious(DPSGD(ring(4))), "memory that changes its weights"),
         (lambda: CautiousByNumbers(DPSGD(ring(4))), "could not trace to its leaders alone"),
+        (lambda: PausingByNumbers(DPSGD(ring(4))), "could not trace to its leaders alone"),
         (lambda: Extrapolating(DPSGD(ring(4))), "negative weights"),
         (lambda: Counting(DPSGD(ring(4))), "its attribute calls"),
         (lambda: CountingInState(DPSGD(ring(4))), "memory that changes its weights"),

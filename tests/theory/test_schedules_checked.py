@@ -252,7 +252,7 @@ class Halves(Algorithm):
 """)
     with pytest.raises(SystemExit, match="1"):
         main(arguments=[*source.split(), "--graph", "ring", "--workers", "4", "--steps", "100"])
-    connected, edges = capsys.readouterr().out.splitlines()[:2]
+    connected, edges = capsys.readouterr().out.splitlines()[1:3]
     assert connected.endswith("NO, there are 2 groups: {0, 1}, {2, 3}") and edges.endswith("2 of 4 unused: 0-3, 1-2")
 
 

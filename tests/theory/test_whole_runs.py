@@ -116,7 +116,7 @@ def test_the_factor_of_a_run_with_phases_is_that_of_its_worst_block(seed):
 def test_the_best_block_length_gives_the_limit_on_the_learning_rate():
     matrices = [ring_matrix(16)] * 7 + [np.full((16, 16), 1 / 16)]
     checks = check_assumptions(matrix=matrices, **CONSTANTS, lr=0.015, leaders=False)
-    assert checks["tau"].low == 1 and checks["bound"].holds and checks["bound"].value.endswith("τ = 8 and q = 0")
+    assert checks["tau"].low == 1 and checks["bound"].holds and "from τ = 8 and q = 0," in checks["bound"].value
     assert checks["step_size"].low == pytest.approx(1 / (4 * 14))
 
 
