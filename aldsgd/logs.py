@@ -13,7 +13,6 @@ from pathlib import Path
 
 import numpy as np
 import pandas as pd
-from scipy.special import stdtrit
 
 import aldsgd
 
@@ -174,6 +173,8 @@ def paired_gains(
 
 def t_interval(values: Sequence[float] | pd.Series | np.ndarray) -> tuple[float, float]:
     """Return the mean of n values, and the half-width t(0.975, n - 1) s / sqrt(n) of its 95 % Student-t interval."""
+    from scipy.special import stdtrit  # a machine that only trains needs no SciPy
+
     sample = np.asarray(values, dtype=float)
     n = len(sample)
     if n < 2 or not np.isfinite(sample).all():

@@ -5,16 +5,12 @@ import sys
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from aldsgd.records.runs import REPLACED, visible_files
 from aldsgd.support import installation
 from aldsgd.support.errors import plain, writing
 from aldsgd.support.outputs import add_to_list, is_output, write_named
 from aldsgd.support.paths import user_path
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 #: The recorded runs that come with the project: all of them in a checkout, and the paper's in an installed package.
 BUNDLED = installation.folder() / "results"
@@ -39,12 +35,6 @@ def all_log_files(folder: Path | str) -> dict[tuple[str, str], Path]:
 def log_files(folder: Path | str, name: str) -> dict[str, Path]:
     """Return preset -> the log of an experiment."""
     return {preset: path for (experiment, preset), path in all_log_files(folder).items() if experiment == name}
-
-
-def read_log_file(path: Path) -> "pd.DataFrame":
-    from aldsgd.logs import read_log  # training needs no pandas
-
-    return read_log(path)
 
 
 def default_preset(presets: Collection[str], coverage: Callable[[str], int], full_size_first: bool) -> str:

@@ -11,7 +11,9 @@ from functools import partial
 from importlib import import_module
 from pathlib import Path
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import pandas as pd
 
 from aldsgd.records.listings import NoExperiments, all_lists, lists, names
 from aldsgd.records.log_files import BUNDLED, MIN_COVERAGE, all_log_files, is_bundled, replace_log
@@ -19,14 +21,12 @@ from aldsgd.records.sharing import locked
 from aldsgd.support.commands import EXTENDED, Script, find, registry
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.paths import permitted, user_path
+from aldsgd.tables.run_log import to_csv
 from experiments.settings import SEEDS
 from experiments.shared.scales import Entry
 from experiments.shared.trials import Trial
 from experiments.study.definition import Study
 from experiments.study.lookup import forget, list_entries
-
-if TYPE_CHECKING:  # ``experiments.run`` trains without pandas
-    import pandas as pd
 
 #: Commands that work on the studies, and so are none themselves.
 ENTRY_POINTS = ("experiments.all", "experiments.download", "experiments.run", "figures.all", "paper_tables")
@@ -101,7 +101,7 @@ def paper_studies() -> list[Study]:
     return [study_named(name) for name, script in registry().items() if script.readme_presets]
 
 
-def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: bool = False) -> "pd.DataFrame":
+def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: bool = False) -> pd.DataFrame:
     """Return the log of a study by its name, as ``Study.load`` does. With ``full``, it has all fields and metrics."""
     study = study_named(name)
     if full and not study.is_listed:
@@ -152,7 +152,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     return list({study.output: study for study in studies}.values())
 
 
-def folder_logs(folder: Path | str, *, paper_only: bool = False) -> list[tuple[Study, "pd.DataFrame"]]:
+def folder_logs(folder: Path | str, *, paper_only: bool = False) -> list[tuple[Study, pd.DataFrame]]:
     """Return each of ``recorded_studies`` with each log that is shown of it."""
     studies = recorded_studies(folder, paper_only=paper_only)
     logs = [(study, study.load(folder, preset)) for study in studies for preset in study.shown_presets(folder)]
@@ -167,23 +167,21 @@ def refresh_logs(folder: Path | str, new: Iterable[tuple[Study, str]] = ()) -> N
     root = user_path(folder)
     if not root.is_dir() or not permitted(root, os.W_OK):
         return
-    wanted = {(name, preset): study_named(name) for name, preset in all_log_files(root) if name in registry()}
-    for script in (script for script in registry().values() if script.readme_presets):
-        presets = [preset for name in (*script.lists, "paper_grid") for preset in lists(root, name)]
-        wanted |= {(script.name, preset): study_named(script.name) for preset in presets}
-    wanted |= {(study.name, preset): study for study, preset in new}
     # The tasks of a job array end together. Each reads the runs inside the lock, so the last one writes them all.
-    with locked(root / ".lock"):
+    with locked(root / ".lock"), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* is damaged: ")  # whoever needs that list reports it
         forget()
-        for (_, preset), study in wanted.items():
+        wanted = {(name, preset): study_named(name) for name, preset in all_log_files(root) if name in registry()}
+        for script in (script for script in registry().values() if script.readme_presets):
+            presets = [preset for name in (*script.lists, "paper_grid") for preset in lists(root, name)]
+            wanted |= {(script.name, preset): study_named(script.name) for preset in presets}
+        for (_, preset), study in (wanted | {(study.name, preset): study for study, preset in new}).items():
             if preset in study.seeds and not study.is_listed:
                 write_log(root, f"{study.name}.{preset}", partial(study.load_log, [root], preset))
 
 
-def write_log(folder: Path | str, stem: str, load: Callable[[], "pd.DataFrame"]) -> None:
+def write_log(folder: Path | str, stem: str, load: Callable[[], pd.DataFrame]) -> None:
     """Write a log if it has runs. The runs are stored without it, so a failure is only a warning."""
-    from aldsgd.tables.run_log import to_csv
-
     try:
         if not (log := load()).empty:
             replace_log(user_path(folder) / f"{stem}.csv", to_csv(log))

@@ -5,21 +5,22 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from inspect import signature
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
+import pandas as pd
+
+from aldsgd.logs import read_log
 from aldsgd.records.listings import MissingRuns, lists
-from aldsgd.records.log_files import FULL_SIZE_AND_MID, default_preset, log_files, read_log_file
+from aldsgd.records.log_files import FULL_SIZE_AND_MID, default_preset, log_files
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError
+from aldsgd.tables.cells import Table
+from aldsgd.tables.run_log import make_log
 from experiments.running.configuration import RunConfig, linked
 from experiments.shared.trials import Plan, Trial
+from experiments.study.log import keys_apart, listed_log, planned_log
 from experiments.study.lookup import find_runs, list_entries, remembered
 from experiments.study.overrides import Overrides
-
-if TYPE_CHECKING:  # ``experiments.run`` trains without pandas
-    import pandas as pd
-
-    from aldsgd.tables.cells import Table
 
 
 class PlannedRun(NamedTuple):
@@ -61,10 +62,10 @@ class Study:
     output: str = ""
     trials: Callable[..., Iterable[Trial]]
     seeds: Mapping[str, Sequence[int]]
-    table: Callable[["pd.DataFrame"], "Table"]
+    table: Callable[[pd.DataFrame], Table]
     figures: Sequence[str] = ("figures.paper.final_accuracy",)
-    verdicts: Callable[["pd.DataFrame"], list[str]] | None = None
-    verdicts_by_seed: Callable[["pd.DataFrame"], list[str]] | None = None
+    verdicts: Callable[[pd.DataFrame], list[str]] | None = None
+    verdicts_by_seed: Callable[[pd.DataFrame], list[str]] | None = None
     verdict_preset: str = "paper"
     full_size_first: bool = False
     in_all: bool = True
@@ -147,7 +148,7 @@ class Study:
         *,
         full: bool = False,
         **selection: Any,
-    ) -> "pd.DataFrame":
+    ) -> pd.DataFrame:
         """Return the log of a preset. It is empty if the folders have no run.
 
         Args:
@@ -159,9 +160,6 @@ class Study:
         Raises:
             ConfigError: the runs are damaged, or do not fit the study's table.
         """
-        from aldsgd.tables.run_log import make_log
-        from experiments.study.log import keys_apart, listed_log, planned_log
-
         folder = folders[0]
         if self.is_listed:
             is_stored = preset in lists(folder, self.output)
@@ -177,7 +175,7 @@ class Study:
             )
         return log
 
-    def load(self, folder: Path | str, preset: str | None = None, **selection: Any) -> "pd.DataFrame":
+    def load(self, folder: Path | str, preset: str | None = None, **selection: Any) -> pd.DataFrame:
         """Return the log that a results folder has of a preset, by default of the largest one with enough runs.
 
         It is made from the stored runs, or read from its file if the folder has only that.
@@ -187,7 +185,7 @@ class Study:
             return self.load_log([folder], preset, **selection)
         log = remembered((self.output, self.trials, preset, str(folder)), lambda: self.load_log([folder], preset))
         file = log_files(folder, self.name).get(preset)
-        return read_log_file(file) if file and log.empty else log.copy(deep=False)
+        return read_log(file) if file and log.empty else log.copy(deep=False)
 
     def coverage(self, folder: Path | str, preset: str, **selection: Any) -> int:
         """Return the percentage of the table's rows of which a folder has a run."""
@@ -199,7 +197,7 @@ class Study:
         runs = find_runs([config for _, config in wanted], [folder])
         rows = {row for (row, _), run in zip(wanted, runs, strict=True) if run}
         if not rows and not selection and (file := log_files(folder, self.name).get(preset)):
-            return int(read_log_file(file).coverage.iloc[0])
+            return int(read_log(file).coverage.iloc[0])
         return 100 * len(rows) // max(1, len(plan))
 
     def default_preset(self, folder: Path | str, **selection: Any) -> str:
@@ -228,7 +226,7 @@ class Study:
             return list(lists(folder, self.output))
         return [preset for preset in self.seeds if self.coverage(folder, preset)]
 
-    def recorded_table(self, folder: Path | str, preset: str | None = None) -> "Table":
+    def recorded_table(self, folder: Path | str, preset: str | None = None) -> Table:
         """Return the table of a results folder. Raises MissingRuns, with the command that trains it, without a run."""
         preset = preset or self.default_preset(folder)
         if (log := self.load(folder, preset)).empty:

@@ -39,7 +39,7 @@ from experiments.running.script import script
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Return one configuration per learning rate, with a label such as "lr 0.1"."""
     base = method(SMALL[preset].but(seed=seed), "D-PSGD")
-    return [(f"lr {lr:g}", base.but(lr=lr)) for lr in (0.1, 0.2)]
+    return [(f"lr {lr:g}", base.but(lr=lr), "learning rates") for lr in (0.1, 0.2)]
 
 
 table = by_label([*ENDS, Measure("mean, minus at 0.1", "mean", versus(lr=0.1))])
@@ -88,14 +88,14 @@ def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
     assert "  larger                is a larger one better?" in console.listed()
     store, entries = RunStore(tmp_path), []
     for seed in (0, 1):
-        for label, config in larger.configurations("smoke", seed):
+        for label, config, _ in larger.configurations("smoke", seed):
             with store.writer(config.record(), {}, ("accuracy",)) as writer:
                 accuracy = config.lr + 0.01 * seed
                 workers = [{"epoch": 1, "step": 9, "worker": i, "test_accuracy": accuracy} for i in range(2)]
                 writer.append([*workers, {"epoch": 1, "step": 9, **network_row(accuracy, accuracy, accuracy, 0.0, 1)}])
                 writer.finish()
             entries.append((label, seed, config.record()))
-    write_experiment(tmp_path, "larger", "smoke", entries)
+    write_experiment(tmp_path, "larger", "smoke", entries, {label: "rates" for label, *_ in entries})
     head, *rows = paper_tables.table("larger", tmp_path).text
     assert head == ["configuration", "seeds", "worst worker", "mean worker", "averaged model", "mean, minus at 0.1"]
     assert [row[:2] for row in rows] == [["lr 0.1", "2"], ["lr 0.2", "2"]]
