@@ -65,10 +65,10 @@ def _draw_image(setting: Setting) -> str:
     return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
 
 
-def _means(accuracies: pd.DataFrame) -> dict[int | str, float]:
+def _means(accuracies: pd.DataFrame, scale: int = 100) -> dict[int | str, float]:
     """Return the means over seeds, from a row per seed and a column per worker. Each seed has its own worst worker."""
     summaries = {"mean": accuracies.mean(axis="columns", skipna=False), "worst": accuracies.min(axis="columns")}
-    return accuracies.assign(**summaries).mean(skipna=False).dropna().to_dict()
+    return (scale * accuracies.assign(**summaries).mean(skipna=False)).dropna().to_dict()
 
 
 def _full_size_runs(folder: Path) -> pd.DataFrame:
@@ -89,7 +89,7 @@ def states(folder: Path) -> Iterator[_State]:
             images[edges] = _draw_image(setting)
         here = ends[(ends["graph"] == config.graph) & (ends["graphs"] == graphs)]
         without_leaders, with_leaders = (
-            100 * here[here[column] == base].pivot(index="key", columns="worker", values="test_accuracy")
+            here[here[column] == base].pivot(index="key", columns="worker", values="test_accuracy")
             for column in ("algorithm", "core")
         )
         yield _State(
@@ -99,7 +99,7 @@ def states(folder: Path) -> Iterator[_State]:
             image=images[edges],
             groups=sorted(setting.groups.members, key=len),
             cut_off=outside_largest_group(setting.groups.members),
-            predicted=_means(pd.DataFrame([predicted_accuracies(config)])),
+            predicted=_means(pd.DataFrame([predicted_accuracies(config)]), scale=1),
             measured=_means(without_leaders),
             with_leaders=_means(with_leaders),
             num_runs=(len(without_leaders), len(with_leaders)),

@@ -13,7 +13,7 @@ from markdown_it import MarkdownIt
 from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns, NoExperiments
-from aldsgd.records.log_files import is_bundled
+from aldsgd.records.log_files import is_bundled, log_files
 from aldsgd.support.errors import amount
 from aldsgd.support.forked import run_all
 from aldsgd.support.outputs import write_output
@@ -75,24 +75,35 @@ def write_page(results: Path, out: Path, width: float) -> list[Path]:
     return [copies[path.name] for path in written]
 
 
-def _study_sections(writer: Writer) -> list[Section]:
-    """Return a section for each study that was run in a folder. Of our own, only the six experiments get one."""
+def _study_sections(writer: Writer, shown: set[str]) -> list[Section]:
+    """Return a section for each study that was run in a folder. Of our own, only the six experiments get one.
+
+    A script without a log of its own was not run as declared, if other sections have already ``shown`` all its runs.
+    """
     try:
         logs = folder_logs(writer.results, paper_only=writer.with_answers)
     except NoExperiments:
         return []
+    logs = [
+        (study, log)
+        for study, log in logs
+        if study.is_listed or log_files(writer.results, study.name) or not shown.issuperset(log["key"])
+    ]
     by_study = [(study, [log for _, log in own]) for study, own in groupby(logs, itemgetter(0))]
     # The six experiments show all runs of the grid.
     return run_all([partial(writer.study_section, *each) for each in by_study if each[0].name != "paper_grid"])
 
 
+def _keys_of(sections: Sequence[Section]) -> set[str]:
+    return {key for section in sections for part in section.parts for key in part.keys}
+
+
 def _build(results: Path, out: Path, width: float) -> list[Path]:
     is_ours = is_bundled(results)
     writer = Writer(results, out, width, with_answers=is_ours)
-    sections = _study_sections(writer)
-    sections += [] if is_ours else filter(None, map(writer.changed_section, changed_experiments(results)))
-    shown = {key for section in sections for part in section.parts for key in part.keys}
-    logs = [] if is_ours else logs_outside_experiments(results, shown)
+    changed = [] if is_ours else [*filter(None, map(writer.changed_section, changed_experiments(results)))]
+    sections = [*_study_sections(writer, _keys_of(changed)), *changed]
+    logs = [] if is_ours else logs_outside_experiments(results, _keys_of(sections))
     if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
         sections.append(writer.runs_section(logs))
     if not sections:
