@@ -11,7 +11,7 @@ convergence, communication, sparsity and ablation. A run that several of them sh
 Our recorded runs are reused, unless you give --results. The whole grid ends with their tables and figures.
 
 Another --precision produces separate runs, which a script shows if it is given the same --precision.
-With three or more seeds, --compare tests whether their accuracies differ from float32's.
+It then also gives their difference from float32, paired by seed.
 """
 
 import sys
@@ -23,7 +23,6 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.support.choices import PRECISIONS
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import paired_interval
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.listing import format_plan
 from experiments.cli.paper_plan import PRESETS, SCRIPTS, TITLES, Line, Stage, grid
@@ -37,10 +36,7 @@ from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.versions.present import present
 from experiments.study.catalogue import default_folder, study_named
-from experiments.study.lookup import as_stored, find_runs, loading_once
-
-COMPARED = ("worst", "mean", "averaged")
-MIN_PAIRS = 3
+from experiments.study.lookup import as_stored, loading_once
 
 
 def make_parser() -> Parser:
@@ -53,18 +49,15 @@ def make_parser() -> Parser:
         "--precision", choices=PRECISIONS, help="floating-point precision of all runs (default: that of the scripts)"
     )
     add_list_options(arguments)
-    arguments.add_argument(
-        "--compare", choices=("tf32", "bf16"), help="compare stored runs with float32; train nothing"
-    )
     return arguments
 
 
 def chosen_lines(options: Namespace) -> list[Line]:
     """Return the runs that the options select. Raises ConfigError if there are none."""
-    precision = options.compare or options.precision
+    planned = grid(options.preset, seeds=options.seeds, precision=options.precision, link=options.link)
     lines = [
         (stage, label, config)
-        for stage, label, config in grid(options.preset, seeds=options.seeds, precision=precision, link=options.link)
+        for stage, label, config in planned
         if stage in (options.stages or [stage]) and config.dataset in (options.dataset or [config.dataset])
     ]
     if not lines:
@@ -92,25 +85,6 @@ def listing(lines: list[Line], preset: str, folders: list[str], how: Execution, 
     return format_plan(f"Preset {preset}", sections, [], missing, format_costs(stages, how, measure=measure) + space)
 
 
-def comparison(lines: list[Line], precision: str, folder: str) -> str:
-    """Return the final accuracies in ``precision`` minus those in float32, paired by seed, for each configuration."""
-    printed = []
-    for label in dict.fromkeys(label for _, label, _ in lines):
-        configs = [config for _, name, config in lines if name == label]
-        runs = (find_runs([each.but(precision=name) for each in configs], [folder]) for name in (precision, "float32"))
-        pairs = [(other.final, reference.final) for other, reference in zip(*runs, strict=True) if other and reference]
-        if 0 < len(pairs) < MIN_PAIRS:
-            printed.append(f"{label}: {len(pairs)} pairs of seeds, {MIN_PAIRS} are needed")
-        for name in COMPARED if len(pairs) >= MIN_PAIRS else ():
-            others, references = ([final[f"{name}_accuracy"] for final in side] for side in zip(*pairs, strict=True))
-            gain = paired_interval(others, references)
-            inside = "EXCLUDES 0" if abs(gain.mean) > gain.half_width else "contains 0"
-            printed.append(
-                f"{label}: {name}_accuracy {gain.mean:+.4f} ± {gain.half_width:.4f} ({len(pairs)} seeds) {inside}"
-            )
-    return "\n".join(printed) or f"no run of the grid exists in float32 and in {precision} with the same seed"
-
-
 def show_scripts(session: Session, options: Namespace) -> None:
     """Print the table of each script, and write its log, its LaTeX table and its figure."""
     from experiments.cli.study_command import run_study
@@ -130,12 +104,10 @@ def main(session: Session) -> None:
     how = execution(options)
     folder = str(how.results)
     lines = of_present_code(chosen_lines(options), folder)
-    if options.list or options.compare:
-        print_download_hint((config for _, _, config in lines), how)
-    if options.compare:  # runs from another machine would differ in more than their precision
-        return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
-    if not options.list:
+    if options.list:
+        print_download_hint((config for _, _, config in lines), how)
+    else:
         check_gpus(how)
     print_heading(f"Preset {options.preset}", [config for _, _, config in lines])
     print_edits(config for _, _, config in lines)

@@ -4,7 +4,6 @@ Each takes the place of x_i <- sum_j C_ij x_j = x_i + sum_j C_ij (x_j - x_i), wh
 exchange, rows sum to one, and j runs over the d neighbours that are heard. None changes what is sent.
 """
 
-import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -90,21 +89,3 @@ def barred(losses: Tensor, hood, who: Tensor, run: Tensor, cap: int) -> Tensor:
     """
     led = (run >= cap)[hood.row] & (who[hood.row] == hood.col) & ~hood.itself
     return losses.masked_fill(led & losses.isfinite(), torch.finfo(losses.dtype).max)
-
-
-def breakdown(kind: str, degree: int, trim: int = 1) -> float:
-    """How many faulty neighbours a worker of this degree withstands: its new model stays within the range of what
-    honest ones sent, in each coordinate, or for "clip" within a bound that the faulty cannot choose.
-
-    "none": 0. "trimmed": b where the degree is 2 b + 1 or more; below, a worker hears nobody, and nothing can break it.
-    "median": those of the closed neighbourhood, d + 1 values, of which floor(d / 2) may be anything: the middle one, or
-    both middle ones, lie between honest values as long as 2 k < d + 1. "clip": any number, at most ``radius`` times
-    their weight away.
-    """
-    if kind == "none":
-        return 0
-    if kind == "trimmed":
-        return trim if degree > 2 * trim else degree
-    if kind == "median":
-        return degree // 2
-    return math.inf

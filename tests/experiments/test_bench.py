@@ -45,15 +45,15 @@ def measured(monkeypatch, tmp_path):
     (bench, ["--repeats", "4"], "too few for a median"),
     (bench, ["--gpu", "--quick", "--repeats", "0"], "must be 1 or more"),
     (bench, ["--repeats", "some"], "must be 1 or more"),
-    (bench, ["--gpu", "--network"], "not allowed with"),
+    (bench, ["--gpu", "--cores"], "not allowed with"),
     (bench, ["--results", ""], "--results is empty"),
-    (bench, ["--network", "--results", "file"], "cannot be written"),
+    (bench, ["--cores", "--results", "file"], "cannot be written"),
     (bench, ["--quick", "--results", "/proc/nowhere"], "cannot be written"),
     (bench, ["--results", "taken"], "speed.csv is a folder"),
     (gpu, ["--quick", "--workers", "0"], "must be 1 or more"),
     (gpu, ["--quick", "--batches", "2", "-1"], "must be 1 or more"),
     (gpu, ["--quick", "--results", "file"], "cannot be written"),
-    (bench, ["--engines", "--data", "."], "leave out --data"),
+    (bench, ["--gpu", "--data", "."], "leave out --data"),
 ])  # fmt: skip
 def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arguments, message):
     Path("file").touch()
@@ -66,10 +66,6 @@ def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arg
     "arguments, parts, folder",
     [
         ([], ["train", "engines", "cores", "processes", "commands", "jobs"], "my_results"),
-        (["--tuning"], ["jobs"], "my_results"),
-        (["--engines"], ["engines"], "my_results"),
-        (["--network"], ["processes"], "my_results"),
-        (["--own-loop"], ["processes"], "my_results"),
         (["--cores", "--results", "mine"], ["cores"], "mine"),
     ],
 )

@@ -207,22 +207,6 @@ def test_a_run_needs_only_torch_numpy_and_pandas(tmp_path):
         assert refused.returncode == 2 and f"needs {name}: pip install {name}" in refused.stderr, refused.stderr
 
 
-def test_comparison_of_precisions_needs_three_pairs(tmp_path):
-    lines = [line for line in paper_grid.grid("smoke") if line[2].method == "dpsgd"][:1]
-    store = RunStore(tmp_path)
-    assert "no run" in paper_grid.comparison(lines, "bf16", tmp_path)
-    lines = [(1, lines[0][1], lines[0][2].but(seed=seed)) for seed in range(3)]
-    for _, _, config in lines:
-        for precision, shift in (("float32", 0.0), ("bf16", 0.2)):
-            row = {f"{name}_accuracy": 0.5 + shift + 0.01 * config.seed * (1 + shift) for name in paper_grid.COMPARED}
-            with store.writer(config.but(precision=precision).record(), {"hardware": {"device": None}}) as writer:
-                writer.append([{"epoch": 1, "step": 1, "worker": None, **row}])
-                writer.finish({})
-    text = paper_grid.comparison(lines, "bf16", tmp_path)
-    assert text.count("EXCLUDES 0") == 3 and "+0.20" in text
-    assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", tmp_path)
-
-
 def test_the_gpu_bench_has_every_model():
     from experiments.tools.bench import gpu as bench_gpu
 

@@ -421,7 +421,7 @@ def test_without_any_option_the_defaults_are_the_run(monkeypatch):
     "name, words",
     [
         ("__main__", ["--quick"]),
-        ("__main__", ["--network"]),
+        ("__main__", ["--cores"]),
         ("__main__", ["--gpu", "--quick"]),
         ("gpu", ["--quick"]),
     ],

@@ -24,16 +24,12 @@ def main(_session: object) -> None:
     p.add_argument("--repeats", type=positive, default=5, help="number of timings per median (default: 5)")
     p.add_argument("--quick", action="store_true", help="leave out the largest models")
     other = p.add_mutually_exclusive_group()
-    other.add_argument("--engines", action="store_true", help="measure only the CPU engines")
     other.add_argument("--cores", action="store_true", help="measure only on all cores, alone and as two copies")
-    other.add_argument("--network", action="store_true", help="measure only the steps on two processes")
-    other.add_argument("--own-loop", action="store_true", help="measure only DecentralizedOptimizer")
-    other.add_argument("--tuning", action="store_true", help="measure only aldsgd.compare with two jobs")
     other.add_argument("--gpu", action="store_true", help="measure every engine and precision on a GPU")
     p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     p.add_argument("--data", metavar="DIR", help="also time a script on the CIFAR-10 in DIR")
     options = p.parse_args()
-    if options.data and (options.engines or options.network or options.own_loop or options.tuning or options.gpu):
+    if options.data and options.gpu:
         raise ConfigError("this measurement needs no CIFAR; leave out --data")
     if options.repeats < 5 and not options.gpu:
         raise ConfigError(f"--repeats {options.repeats} is too few for a median; give 5 or more")

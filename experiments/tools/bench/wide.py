@@ -208,9 +208,9 @@ def time_copy(_world: object, repeats: int) -> list[dict[str, float]]:
         return [time_training(case, ("auto",), repeats, together=torch.distributed.barrier) for case in SHARED]
 
 
-def measure_processes(repeats: int, interfaces: tuple[str, ...]) -> Iterator[dict]:
+def measure_processes(repeats: int) -> Iterator[dict]:
     """A step of AL-DSGD on two processes."""
-    names = ("mlp", PAPER.model)
+    names, interfaces = ("mlp", PAPER.model), ("Trainer", "own loop")
     for model, seconds in zip(names, on_ranks(2, network.time_steps, interfaces, names, repeats), strict=True):
         for name in interfaces:
             yield result(name, f"{model}, 2 processes, a step", seconds[name], network.DDP, seconds[network.DDP])
@@ -251,15 +251,12 @@ def measure_jobs() -> Iterator[dict]:
 def run(options: argparse.Namespace) -> None:
     """Print the comparisons that the options select, and write ``bench/speed.csv``."""
     path, repeats = place(options.results, "speed.csv"), options.repeats
-    engines, cores = measure_engines(repeats), measure_cores(repeats, options.data)
-    processes = measure_processes(repeats, ("own loop",) if options.own_loop else ("Trainer", "own loop"))
-    if options.tuning:
-        rows = list(measure_jobs())
-    elif options.engines or options.cores or options.network or options.own_loop:
-        rows = list(engines if options.engines else cores if options.cores else processes)
+    cores = measure_cores(repeats, options.data)
+    if options.cores:
+        rows = list(cores)
     else:
         rows = list(measure_train(repeats, quick=options.quick))
         mean = math.exp(statistics.fmean(math.log(row["speedup"]) for row in rows))
         print(f"geometric mean of train: {mean:.2f} x")
-        rows += chain(engines, cores, processes, measure_commands(), measure_jobs())
+        rows += chain(measure_engines(repeats), cores, measure_processes(repeats), measure_commands(), measure_jobs())
     save(rows, path)
