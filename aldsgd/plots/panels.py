@@ -61,7 +61,8 @@ def facets(frame: pd.DataFrame) -> tuple[Figure, dict[Axes, pd.DataFrame]]:
 
 def forest(rows: pd.DataFrame, width_ratios: Sequence[float]) -> tuple[Figure, list[Axes], pd.DataFrame]:
     """Return a figure whose panels have a line for each ``block`` and each ``method`` of it, and the rows' ``line``."""
-    names, lines = [], []
+    names: list[str] = []
+    lines = []
     for block, own in rows.groupby("block", sort=False):
         lines.append(own.assign(line=range(len(names) + 1, len(names) + 1 + len(own))))
         names += [block, *own["method"]]

@@ -2,5 +2,4 @@
 
 PAGE_WIDTH = 7.0  # inches: both columns of a two-column page
 COLUMN_WIDTH = 3.5  # one of them
-WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
 WIDTH_RANGE = (1.0, 60.0)

@@ -61,7 +61,7 @@ def drawn() -> dict:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(style, "save", kept)
         pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
-        for width in widths.WIDTHS:
+        for width in (widths.PAGE_WIDTH, widths.COLUMN_WIDTH):
             for function in wanted_figures(RESULTS, None, paper=width == widths.COLUMN_WIDTH):
                 function(RESULTS, Path(), width)
             style.draw(compare.plot, log_of(pair), Path("compare"), width)
