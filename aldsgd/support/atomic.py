@@ -5,13 +5,14 @@ import errno
 import os
 import time
 import uuid
+from collections.abc import Callable
 from pathlib import Path
 
 #: The seconds to wait after each refusal of a rename.
 RENAME_WAITS = (0.02, 0.05, 0.1, 0.25, 0.5, 1.0)
 
 
-def replace_file(path: Path, write) -> None:
+def replace_file(path: Path, write: Callable[[Path], object]) -> None:
     """Write ``path`` atomically: ``write(temporary_path)`` in the same folder, then rename.
 
     A reader sees the old file or the whole new one, never a part; two writers do not mix. Where it fails, as on a full

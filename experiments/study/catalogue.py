@@ -51,7 +51,7 @@ def from_configurations(configurations: Configurations, *, table: Callable | Non
 
 
 def _as_trials(configurations: Configurations, preset: str, seed: int) -> list[Trial]:
-    return [Trial(label, config, *condition or [""]) for label, config, *condition in configurations(preset, seed)]
+    return [Trial(label, config, "".join(condition)) for label, config, *condition in configurations(preset, seed)]
 
 
 def study_named(name: str) -> Study:

@@ -218,7 +218,7 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
         write_experiment(how.results, run_list.name, run_list.preset, listed, run_list.conditions)
 
     monkeypatch.setattr("experiments.cli.study_training.train", stand_in)
-    monkeypatch.setattr("experiments.study.log.listed_log", lambda *_, **__: SimpleNamespace(empty=False))
+    monkeypatch.setattr("experiments.study.definition.listed_log", lambda *_, **__: SimpleNamespace(empty=False))
     monkeypatch.setattr("experiments.cli.output.show", lambda study, log, _: print(f"table of {study.name}"))
     for options, folder in ((), tmp_path / "cache" / "smoke"), (("--results", "mine"), Path("mine")):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "smoke", "--seeds", "0", *options])
