@@ -181,14 +181,16 @@ def test_every_option_that_a_help_text_names_exists():
 
 def test_what_the_pages_say_in_words_is_what_the_records_say():
     """Global leaders lose to D-PSGD, and stale leaders do not help."""
-    results, gain = ROOT / "results", "worst, less D-PSGD's, mean over conditions"
-    rows = paper_tables.table("leaders", results).rows.set_index("leaders")
+    results, gain = ROOT / "results", "worst worker, minus D-PSGD, averaged over the conditions"
+    rows = paper_tables.table("leaders", results).rows.set_index("configuration")
     for family in FAMILIES:
         assert str(rows.at[f"{family}, identical", gain]).endswith("worse"), family
-    cells = {name: cell.value.mean for name, cell in rows["worst, less D-PSGD's"].items() if cell.value is not None}
+    cells = {
+        name: cell.value.mean for name, cell in rows["worst worker, minus D-PSGD"].items() if cell.value is not None
+    }
     own = sorted((name for name in cells if name.startswith("LSGD, ") and "groups" not in name), key=cells.get)
     assert set(own[-2:]) == {"LSGD, noise at 6", "LSGD, lr rises with degree"} and len(own) == 7
     assert own[0] == "LSGD, skew 0.1" and cells[own[0]] < sum(map(cells.get, own)) / 2  # most of the mean loss
     rows = paper_tables.table("stragglers", results).rows
-    any_age = rows[rows["stragglers"].str.startswith("asynchronous AL-DSGD, any age")]
-    assert len(any_age) >= 3 and not any("better" in str(cell) for cell in any_age["mean, less ADSGD's"])
+    any_age = rows[rows["configuration"].str.startswith("asynchronous AL-DSGD, any age")]
+    assert len(any_age) >= 3 and not any("better" in str(cell) for cell in any_age["mean worker, minus ADSGD"])
