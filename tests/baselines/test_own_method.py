@@ -16,8 +16,9 @@ import torch
 from aldsgd import Algorithm, ConfigError, Exchange, Gossip, Pairs, Step
 from aldsgd.method.catalogue import Setting
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.plots import palette
 from aldsgd.records.store import RunStore
-from baselines.discovery import from_class, look
+from baselines.discovery import from_class
 from baselines.related.outer_step import DiLoCo
 from tests.helpers import warm
 from tests.helpers.stepping import rule, state_of, take
@@ -140,8 +141,9 @@ def test_a_method_of_ones_own_is_one_file(trained):
                 "--results", "mine", "--out", "drawn")  # fmt: skip
     assert done.returncode == 0, done.stderr
     drawn = text_of(folder / "drawn" / "compare.pdf")
-    for name in ("EASGD (easgd:METHOD)", "D-PSGD"):  # the other EASGD may stand beside it
-        shares = (int(look(name).color[i : i + 2], 16) / 255 for i in (1, 3, 5))
+    names = ["D-PSGD", "EASGD (easgd:METHOD)"]  # the other EASGD may stand beside it
+    for name, look in palette.looks(pd.DataFrame({"method": names})).items():
+        shares = (int(look.color[i : i + 2], 16) / 255 for i in (1, 3, 5))
         assert all(f"{share:.10f}".rstrip("0").encode()[:7] in drawn for share in shares), f"{name} has its colour"
 
     (folder / "easgd.py").write_text(EASGD.replace("def step(self, t):", "def step(self, t, unused=None):"))
