@@ -156,11 +156,11 @@ def test_all_figures(tmp_path, capsys):
     write_experiment(tmp_path, "starts", "cpu", [("never run", 0, entry[2] | {"lr": 7})])
     written = {path.stem for path in all_figures.draw(tmp_path, tmp_path / "out")}
     assert written == {"judges", "all", "style", "my grid"}
-    assert "left out: 1 of 1 runs of starts are missing" in capsys.readouterr().err
+    assert "left out: no run of starts is recorded" in capsys.readouterr().err
     for name in ("judges", "all", "style", "my grid"):
         (tmp_path / "experiments" / f"{name}.json").unlink()
     assert {path.stem for path in all_figures.draw(tmp_path, tmp_path / "out")} == {"runs"}  # now in no experiment
-    with pytest.raises(ConfigError, match="runs of starts are missing"):
+    with pytest.raises(ConfigError, match="no run of starts is recorded"):
         all_figures.draw(tmp_path, tmp_path / "out", only=["starts"])
     (tmp_path / "empty").mkdir()
     for folder, words in (("empty", "no experiment has been run"), ("typo", "no results folder")):
