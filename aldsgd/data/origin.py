@@ -22,7 +22,7 @@ class Order:
 
 def _middles(samples: Tensor) -> Tensor:
     """Return one number (N,) of each sample."""
-    return samples[:, *(size // 2 for size in samples.shape[1:])]
+    return samples if samples.ndim == 1 else _middles(samples[:, samples.shape[1] // 2])
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ IDENTIFIER = re.compile(
 
 def identifiers_of(frame: pd.DataFrame) -> pd.DataFrame:
     """Return the texts of the columns that are named as identifiers and repeat a value."""
-    found = {}
+    found: dict[str, pd.Categorical] = {}
     for name in filter(IDENTIFIER.fullmatch, map(str, frame)):
         codes, texts = texts_of(frame[name])
         cells = pd.Categorical([None if text.lower() in GAPS else text for text in texts])[codes]

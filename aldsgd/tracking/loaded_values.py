@@ -43,9 +43,10 @@ class LoadedValues:
         used = used_by(*modules)
         functions = (each.__code__ for each in used.code if isinstance(each, FunctionType))
         mentioned = {name for function in functions for code in nested_code(function) for name in code.co_names}
+        owners: list[Any] = [*used.names, *(each for each in used.code if isinstance(each, type))]
         return {
             f"{owner.__name__}.{name}": Values(value).given
-            for owner in (*used.names, *(each for each in used.code if isinstance(each, type)))
+            for owner in owners
             for name, value in variables_of(owner).items()
             if counts[name] == 1 and name in mentioned
         }

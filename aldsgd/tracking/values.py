@@ -184,7 +184,8 @@ class Values(Used):
         if isinstance(value, Iterator):
             raise TypeError("its position is hidden")
         reduce = copyreg.dispatch_table.get(type(value))
-        if isinstance(reduced := reduce(value) if reduce else value.__reduce_ex__(4), str):
+        reduced: Any = reduce(value) if reduce else value.__reduce_ex__(4)
+        if isinstance(reduced, str):
             return reduced, {}
         make, arguments, state, items, pairs, *_ = *reduced, None, None, None
         parts: dict[Any, Any] = {0: make, 1: arguments, 2: list(items or ()), 3: dict(pairs or ())}
@@ -201,7 +202,9 @@ class Values(Used):
         of_ours |= {"seed", "run_seed", "made_with", "own_arguments", "base_arguments"}
         found = {name: value for name, value in vars(method).items() if name not in of_ours}
         base = next(filter(ours, type(method).__mro__))
-        return found | {"base": _changed(base, vars(method).get("base_arguments", {}) | {"seed": None})}
+        passed = vars(method).get("base_arguments", {})
+        assigned = {name: value for name, value in vars(method).items() if name in passed and type(value) in ATOMS}
+        return found | {"base": _changed(base, passed | assigned | {"seed": None})}
 
 
 def _arguments(method: Any) -> dict[str, Any]:

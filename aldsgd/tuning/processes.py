@@ -4,20 +4,23 @@ import pickle
 import sys
 import traceback
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from multiprocessing.connection import Connection
 from types import ModuleType
 from typing import Any, NamedTuple
 
 import cloudpickle
-import torch
 
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.garbage import importing_torch
 from aldsgd.support.pool import Pool, avoid_tqdm_semaphore, end_with_parent
 from aldsgd.tracking import source
 from aldsgd.tracking.source_digests import require_inherited_source
 from aldsgd.tracking.used_variables import ATOMS
 from aldsgd.tracking.values import Values
+
+with importing_torch():  # this is the first module that a new process loads
+    import torch
 
 #: The switches of ``torch.backends`` that choose the kernels. A run sets those of TensorFloat-32 itself.
 _SWITCHES = (("cudnn", "enabled"), ("cudnn", "benchmark"), ("cudnn", "deterministic"), ("mkldnn", "enabled"))
@@ -38,7 +41,8 @@ def _torch_settings() -> tuple[Any, ...]:
 
 def _set_torch(dtype: torch.dtype, deterministic: int, switches: list[bool]) -> None:
     torch.set_default_dtype(dtype)
-    torch.set_deterministic_debug_mode(deterministic)
+    if deterministic:  # setting it loads torch's compiler
+        torch.set_deterministic_debug_mode(deterministic)
     for (backend, name), value in zip(_SWITCHES, switches, strict=True):
         setattr(getattr(torch.backends, backend), name, value)
 
@@ -87,8 +91,13 @@ def _serve(connection: Connection, settings: tuple[Any, ...]) -> None:
             connection.send((0.0, cloudpickle.dumps(answer)))
 
 
-def start_pool(jobs: int) -> Pool:
-    return Pool(jobs, _serve, _torch_settings(), imports_main=False)
+@contextmanager
+def started_pool(jobs: int) -> Iterator[Pool]:
+    pool = Pool(jobs, _serve, _torch_settings(), imports_main=False)
+    try:
+        yield pool
+    finally:
+        pool.close(patience=0)
 
 
 def results_of(calls: Sequence[Call], pool: Pool) -> Iterator[Any]:

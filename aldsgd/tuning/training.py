@@ -5,7 +5,7 @@ import json
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, nullcontext
+from contextlib import nullcontext
 from dataclasses import dataclass, replace
 from functools import cache, partial
 from typing import Any, NamedTuple
@@ -34,7 +34,7 @@ from aldsgd.training.start_run import train
 from aldsgd.training.watching import bar
 from aldsgd.tuning.identity import Identities
 from aldsgd.tuning.planning import OF_ONE_METHOD
-from aldsgd.tuning.processes import Call, results_of, start_pool
+from aldsgd.tuning.processes import Call, results_of, started_pool
 from aldsgd.tuning.search import DIVERGENCE_WARNINGS, FinalRuns, Job, Scores, Search
 from aldsgd.workers.optimizer import factor
 from aldsgd.workers.virtual_workers import drawing
@@ -44,7 +44,7 @@ class _Trained(NamedTuple):
     """A finished run, its warnings, the path and the hash of each file that it has read, and whether rank 0 has it."""
 
     run: Run
-    warnings: list[tuple[str, type[Warning]]]
+    warnings: list[tuple[str, Any]]
     files: set[tuple[str, str]]
     is_first_rank: bool
 
@@ -147,14 +147,8 @@ def train_comparison(
     search: Search, setups: Mapping[str, Setup], store: RunStore | None, *, jobs: int | None, progress: bool
 ) -> tuple[Scores, FinalRuns]:
     """Train the trials and then the final runs that the store lacks, given the setup of each contender by its key."""
-    first, known, closing = next(iter(setups.values())), Identities(), ExitStack()
+    first, known = next(iter(setups.values())), Identities()
     warn_once, say_once = cache(partial(warnings.warn, stacklevel=5)), cache(partial(print, file=sys.stderr))
-
-    @cache
-    def pool() -> Any:
-        started = start_pool(jobs or 1)
-        closing.callback(started.close, patience=0)
-        return started
 
     def calls_of(planned: Sequence[Job], setups: Mapping[str, Setup], **further: int) -> Iterator[tuple[str, Call]]:
         """Yield the key and the call of each run. Its method is built, so an invalid value is rejected now."""
@@ -196,9 +190,8 @@ def train_comparison(
         missing = [call for each, call in calls.items() if each not in runs]
         if missing and store:
             store.check_writable()
-        is_pooled = missing and jobs not in (None, 1)
         with bar(len(missing), "run", progress and bool(missing)) as shown:
-            for trained in results_of(missing, pool()) if is_pooled else (call.function() for call in missing):
+            for trained in results_of(missing, pool) if pool else (call.function() for call in missing):
                 runs[key(trained.run.config)] = keep(trained)
                 shown.update()
         return [_with_commands_name(runs[each], job) for (each, _), job in zip(keyed, planned, strict=True)]
@@ -207,7 +200,7 @@ def train_comparison(
     distinct = {id(setup.data): setup.data for setup in setups.values()}  # the problems usually share theirs
     parts = {i: (data.held_out(count), data.held_out_masks(count)[1]) for i, data in distinct.items()}
     on_validation = {name: setup.on_validation(*parts[id(setup.data)]) for name, setup in setups.items()}
-    with closing:
+    with started_pool(jobs) if jobs and jobs > 1 else nullcontext() as pool:  # it starts while the runs are planned
         scores = Scores.of(search, runs_of("search", search.jobs(), on_validation, validation=count))
         return scores, scores.arrange(runs_of("final runs", search.final_jobs(scores.chosen), setups))
 

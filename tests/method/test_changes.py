@@ -4,6 +4,7 @@ import json
 import warnings
 from copy import deepcopy
 from inspect import BoundArguments, signature
+from unittest.mock import ANY
 
 import pytest
 
@@ -89,7 +90,7 @@ def test_an_attribute_that_is_no_argument_is_recorded_too_but_state_is_not(data,
     usual = record(trained(method, data))
     assert record(trained(method, data, seed=1)) == usual | {"seed": 1}
     method.floor = 0.5
-    assert record(trained(method, data)) == usual | {"method_assigned_floor": 0.5}
+    assert record(trained(method, data)) == usual | {"method_assigned_floor": 0.5, "method_source": ANY}
 
 
 def test_a_function_among_the_arguments_hides_no_other(data, record):
