@@ -27,7 +27,7 @@ from tests.helpers.pretended_gpu import GPU
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
-#: What a machine that trains need not have: all that is asked for, but torch with its own requirements, NumPy and pandas.
+#: What a machine that trains need not have: all that is asked for, but torch, what that requires, NumPy and pandas.
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 ASKED = [re.match(r"[\w-]+", needed)[0] for needed in PROJECT["dependencies"]]
 MODULES = {"scikit-learn": "sklearn", "beautifulsoup4": "bs4", "markdown-it-py": "markdown_it"}
