@@ -54,6 +54,10 @@ def _as_trials(configurations: Configurations, preset: str, seed: int) -> list[T
     return [Trial(label, config, "".join(condition)) for label, config, *condition in configurations(preset, seed)]
 
 
+def _of_stored_list(name: str) -> Study:
+    return from_configurations(lambda preset, seed: [], name=name, seeds={}, in_all=False)
+
+
 def study_named(name: str) -> Study:
     """Return a study by its name, or by that of its table, such as "paper_sparsity".
 
@@ -63,8 +67,7 @@ def study_named(name: str) -> Study:
     script = find(name)
     if script is None or not is_study(script):
         own = (study_named(each.name) for each in registry().values() if not each.registered)
-        unknown = from_configurations(lambda preset, seed: [], name=name, seeds={}, in_all=False)
-        return next((study for study in own if study.output == name), unknown)
+        return next((study for study in own if study.output == name), _of_stored_list(name))
     is_extended = name == script.name + EXTENDED
     module = vars(import_module(script.extended if is_extended else script.module))
     name, study = name if is_extended else script.name, module.get("STUDY")
@@ -103,7 +106,8 @@ def paper_studies() -> list[Study]:
 
 def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: bool = False) -> pd.DataFrame:
     """Return the log of a study by its name, as ``Study.load`` does. With ``full``, it has all fields and metrics."""
-    study = study_named(name)
+    # The report reads the runs of the extended studies, and works without their scripts.
+    study = _of_stored_list(name) if name.endswith(EXTENDED) and name not in registry() else study_named(name)
     if full and not study.is_listed:
         return study.load_log([folder], preset or study.default_preset(folder), full=True)
     return study.load(folder, preset)

@@ -142,7 +142,9 @@ def _at_last_epoch(trial: Trial, run: Run, retrained: Run | None) -> dict[str, n
     if base in BASE_NAMES and not config.graph.startswith("file:"):  # a record has only the name of a graph's file
         values |= _edges(config.graph, config.graphs, config.workers, has_all=base != "dpsgd_released")
     epochs = run.cells["epoch"][run.cells["worker"] < config.workers]
-    columns = {name: np.where(epochs == epochs[-1], text, "").astype(object) for name, text in values.items()}
+    columns = {
+        name: np.where(epochs == epochs.max(initial=0), text, "").astype(object) for name, text in values.items()
+    }
     if retrained and not retrained.has_diverged.any():
         accuracies = [*retrained.ends("test_accuracy").values()]
         columns["retrained_accuracy"] = np.r_[np.full(len(epochs) - len(accuracies), np.nan), accuracies]

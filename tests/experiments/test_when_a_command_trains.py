@@ -131,7 +131,7 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     request = request_of(" ".join(map(str, ["main_result", *options, "--lambda-n 0.1 --seeds 0 --show"])))
     log = request.log(request.changes.points[0])
     assert log.borrowed.equals(log.algorithm != "aldsgd") and log.borrowed.any()
-    assert "0.2 (project's runs)" in ended.out
+    assert "The project's recorded runs are used for" in ended.out and "(project's runs)" in ended.out
 
 
 def test_neither_a_table_nor_its_extended_study_retrains_a_recorded_run():
