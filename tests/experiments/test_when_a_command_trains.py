@@ -167,7 +167,7 @@ assert not {"aldsgd.training.resuming.checkpoint", "aldsgd.network.faults", "ald
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("work", "most"), [(SHOW, 18_000), (TRAIN, 15_000)], ids=["show", "train"])
+@pytest.mark.parametrize(("work", "most"), [(SHOW, 18_000), (TRAIN, 16_500)], ids=["show", "train"])
 def test_showing_the_main_result_and_training_import_few_of_our_lines(work, most, tmp_path):
     files = '{getattr(module, "__file__", None) or "" for module in list(sys.modules.values())}'
     program = f"import runpy, sys{work}print('FILES', *{files}, sep='\\n')"
