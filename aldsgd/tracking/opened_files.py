@@ -148,12 +148,14 @@ def is_output(path: str) -> bool:
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if event != "open" or isinstance(arguments[0], int) or sys._getframe(1).f_globals is globals():
+    if event != "open" or isinstance(arguments[0], int):
         return
     given, flags = os.fsdecode(arguments[0]), arguments[2]
     with suppress(OSError, ValueError):  # the working directory may be gone; an error here would fail the open
         path = os.path.abspath(source_from_cache(given) if given.endswith(".pyc") else given)
         if source.is_installed(path) or path.startswith(_SYSTEM_FOLDERS) or "__pycache__" in path:
+            return
+        if sys._getframe(1).f_globals is globals():  # the file is being hashed
             return
         is_written, callers = bool(flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT)), _callers()
         for listener in [each for each in _listeners if each.codes & callers]:
