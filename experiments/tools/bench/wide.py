@@ -93,7 +93,7 @@ TRAIN = (
     Case("gru", TOKENS, 8, 2),
 )
 TRAINER = (Case("resnet_small", COLOUR, 8, 4), PAPER._replace(workers=4, steps=1))
-SHARED = (Case("mlp", GREY, 8, 2), Case("resnet_small", COLOUR, 8, 1))
+SHARED = (Case("mlp", GREY, 8, 2), Case("resnet_small", COLOUR, 8, 2))
 ENGINES = ("loop", "stacked", "fused")
 
 
