@@ -5,11 +5,12 @@ import os
 import shutil
 from pathlib import Path
 
+import pandas as pd
 import pytest
 
 import paper_tables
 import theory_report
-from aldsgd.plots import source_data, style
+from aldsgd.plots import style
 from aldsgd.support import atomic, outputs
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_beside, write_output
@@ -69,8 +70,7 @@ def test_the_committed_figures_are_replaced(tmp_path, monkeypatch):
 def figure_and_table(stem, value):
     figure, ((axes,),) = style.grid(1, 1, 1.0)
     axes.plot([0, value])
-    source_data.record(axes, [{"value": value}])
-    style.caption(figure, f"Caption {value}")
+    style.describe(figure, pd.DataFrame({"value": [value]}), f"Caption {value}")
     return write_beside(stem, style.save(figure, stem), {".tex": f"table {value}", ".csv": f"{value}"})
 
 
