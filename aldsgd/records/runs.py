@@ -6,7 +6,7 @@ import json
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -65,7 +65,7 @@ def keep_copy(paths: Sequence[Path]) -> Path:
         folder = root / REPLACED / hashlib.sha256(b"".join(contents.values())).hexdigest()[:8]
         for path, content in contents.items():
             copy = folder / path.relative_to(root)
-            replace_file(copy, lambda temporary, content=content: temporary.write_bytes(content))
+            replace_file(copy, partial(Path.write_bytes, data=content))
             flush(copy)
     return folder
 
@@ -74,7 +74,7 @@ def write(files: Mapping[Path, str], advice: str = ": make room, or move it away
     """Write texts one after another, each as a whole. Raises ConfigError where one cannot be written."""
     for path, text in files.items():
         with writing(path, advice):
-            replace_file(path, lambda temporary, text=text: temporary.write_bytes(text.encode()))
+            replace_file(path, partial(Path.write_bytes, data=text.encode()))
 
 
 def parse_numbers(rows: str) -> np.ndarray:

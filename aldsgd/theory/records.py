@@ -9,6 +9,7 @@ import hashlib
 import io
 import json
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -49,7 +50,7 @@ def write(results, script: str, frames: Mapping[str, pd.DataFrame], preset: str,
     for name, frame in frames.items():
         text = frame.to_csv(index=False, float_format="%.10g", lineterminator="\n").encode()
         sums[name] = hashlib.sha256(text).hexdigest()
-        replace_file(folder / f"{name}.csv", lambda path, text=text: path.write_bytes(text))
+        replace_file(folder / f"{name}.csv", partial(Path.write_bytes, data=text))
     record = {
         "script": script,
         "preset": preset,

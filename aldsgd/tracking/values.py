@@ -187,7 +187,7 @@ class Values(Used):
         reduced: Any = reduce(value) if reduce else value.__reduce_ex__(4)
         if isinstance(reduced, str):
             return reduced, {}
-        make, arguments, state, items, pairs, *_ = *reduced, None, None, None
+        make, arguments, state, items, pairs = [*reduced, None, None, None][:5]
         parts: dict[Any, Any] = {0: make, 1: arguments, 2: list(items or ()), 3: dict(pairs or ())}
         if type(state) is not dict or type(value).__module__.startswith("torch"):
             return ..., parts | {4: list(state.items()) if type(state) is dict else state}

@@ -37,6 +37,7 @@ Without it, --certify only lists the edited files, and exits with 1 if there are
 
 import json
 from collections.abc import Iterator
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import Any
@@ -132,7 +133,7 @@ def write(root: Path) -> None:
     for path, made, right in [(first, problem, first.exists() and same(read(first), problem)), *beside(root, problem)]:
         if not right:
             lines = ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in made.items())
-            replace_file(path, lambda temporary, lines=lines: temporary.write_text(f"{{\n{lines}\n}}\n"))
+            replace_file(path, partial(Path.write_text, data=f"{{\n{lines}\n}}\n"))
             print(path)
 
 
