@@ -75,7 +75,7 @@ def selected(results: Path, request: str) -> list[Draw]:
         return [import_module(module).draw for module in modules]
     study = study_named(name)
     if not (presets := study.recorded_presets(results)):
-        known = _computed(results) + [study.output for study in recorded_studies(results)]
+        known = _computed(results) + [study.name for study in recorded_studies(results)]
         raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(known)}")
     if preset and preset not in presets:
         raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")

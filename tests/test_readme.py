@@ -126,7 +126,7 @@ def test_every_number_in_a_sentence_comes_from_a_record():
 
 def test_numbers_of_tables_and_claims_have_names():
     numbers = Numbers(ROOT / "results")
-    table = paper_tables.table("quickstart", ROOT / "results").rows.set_index("method")
+    table = paper_tables.table("quickstart", ROOT / "results").rows.set_index("configuration")
     cell = table.at["D-PSGD", "worst worker (%)"]
     text = (
         "a <!-- = quickstart | D-PSGD | worst worker (%) -->?<!-- / --> b <!-- = gain at the upper end -->?<!-- / -->"
@@ -137,7 +137,7 @@ def test_numbers_of_tables_and_claims_have_names():
     )
     for wrong, words in (
         ("nothing", "unknown number 'nothing'; choose TABLE | ROW | COLUMN or one of: "),
-        ("quickstart | nobody | seeds", "the table quickstart has 0 rows 'nobody', and columns: method, "),
+        ("quickstart | nobody | seeds", "the table quickstart has 0 rows 'nobody', and columns: configuration, "),
     ):
         with pytest.raises(ConfigError, match=re.escape(words)):
             numbers.text(wrong)
