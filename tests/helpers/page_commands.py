@@ -101,7 +101,7 @@ def check_recorded_table(line, output, clone):
     script, preset = re.search(r"experiments\.(\w+) --preset (\w+)", line).groups()
     table = study_named(script).output
     assert output.startswith(f"Preset {preset}: ") and table_rows(output) == recorded_rows(f"{table}.{preset}")
-    assert (clone / f"my_figures/{table}_{preset}.pdf").is_file()
+    assert (clone / f"my_figures/{table}.{preset}.pdf").is_file()
 
 
 def check_smoke_run(line, output, clone):

@@ -24,7 +24,9 @@ PAPER_OUTPUTS = [
 ]
 #: A figure of the small network has its preset in its name.
 PAPER_FIGURES = [name if name == "main_result" or "." in name else f"{name}.mid" for name in PAPER_OUTPUTS]
-PAGE_TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
+#: The page names every file with its preset.
+PAGE_FIGURES = ["main_result.paper", *PAPER_FIGURES[1:]]
+PAGE_TABLES = [*PAGE_FIGURES[:3], "full_size_speed", *PAGE_FIGURES[3:7], "full_size_bytes", *PAGE_FIGURES[7:]]
 
 
 @cache

@@ -30,7 +30,7 @@ from tests.helpers.listings import listing
 from tests.helpers.packaging import source_files
 from tests.helpers.page_commands import README, check_output, lines_to_run, recorded_rows, table_rows
 from tests.helpers.pages import commands_of
-from tests.helpers.studies import PAGE_TABLES, PAPER_FIGURES, PAPER_OUTPUTS
+from tests.helpers.studies import PAGE_FIGURES, PAGE_TABLES
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 
 pytestmark = pytest.mark.long
@@ -117,6 +117,8 @@ def test_the_commands_of_the_readme_work_in_any_folder(site, tmp_path):
     for line in lines:
         if "--page" in line:
             continue  # the next test runs it at full size
+        if "figures.paper." in line:
+            continue  # it names a log of the checkout
         module, *options = shlex.split(line)[2:]
         done = called(site, tmp_path, console_of(site), names[module], *options)
         assert done.returncode == 0, f"{line}\n{done.stderr}"
@@ -132,10 +134,10 @@ def test_the_page_of_the_paper_has_the_tables_of_a_checkout(site, tmp_path):
     page, markdown, latex = ((folder / name).read_text("utf-8") for name in ("index.html", "tables.md", "tables.tex"))
     assert page.count('class="answer"') == 6
     assert "<code>aldsgd main_result --preset paper --show</code>" in re.sub("</?span>", "", page)
-    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_FIGURES)
+    assert {path.stem for path in folder.glob("*.pdf")} == set(PAGE_FIGURES)
     tables = dict(zip(PAGE_TABLES, markdown.split("**Table ")[1:], strict=True))
-    expected = recorded_rows(*PAPER_OUTPUTS)
-    assert [row for name in PAPER_OUTPUTS for row in table_rows(tables[name])] == expected
+    expected = recorded_rows(*PAGE_FIGURES)
+    assert [row for name in PAGE_FIGURES for row in table_rows(tables[name])] == expected
     assert re.findall(r"label{tab:([\w.]+)}", latex) == PAGE_TABLES
     done = called(site, tmp_path, console_of(site), "tables")
     assert table_rows(done.stdout)[: len(expected)] == expected and not done.stderr
