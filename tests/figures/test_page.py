@@ -24,15 +24,11 @@ from experiments.study.stored_trials import RecordedConfig
 from figures.all import main as figures_main
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import PAPER_OUTPUTS, run_study
+from tests.helpers.studies import PAGE_FIGURES, PAGE_TABLES, run_study
 
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 LAPTOP, PHONE = 1280, 360
-#: The page names the preset of each table and figure.
-OUTPUTS = ["main_result.paper", *(name if "." in name else f"{name}.mid" for name in PAPER_OUTPUTS[1:])]
-#: The tables that decide answers 3 and 5 come before those of their experiments.
-PAGE_TABLES = [*OUTPUTS[:3], "full_size_speed", *OUTPUTS[3:7], "full_size_bytes", *OUTPUTS[7:]]
 CELLS = "rows => rows.map(row => [...row.cells].map(cell => cell.textContent.trim()))"
 
 
@@ -153,10 +149,10 @@ def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page
     assert (
         page.locator("table[data-name]").count()
         == page.locator("pre").count()
-        == page.locator("a:text('CSV')").count() - len(OUTPUTS)
+        == page.locator("a:text('CSV')").count() - len(PAGE_FIGURES)
     )
     assert (ours / "tables.md").read_text(encoding="utf-8").count("**Table ") == len(PAGE_TABLES)
-    for name in OUTPUTS:
+    for name in PAGE_FIGURES:
         number = PAGE_TABLES.index(name) + 1
         table = paper_tables.table(name, ROOT / "results")
         expected = [[line[0].strip("*")] if line[0].startswith("**") else line for line in table.text]
@@ -204,8 +200,8 @@ def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp
     printed = print_as_a_reader(page, pdf)
     assert page.locator("details[open]").count() == 0, "the screen shows what it showed before"
     images = subprocess.check_output(["pdfimages", "-list", pdf], text=True)
-    assert len(re.findall(r"(?m)^ *\d+ +\d+ image +1050 ", images)) == len(OUTPUTS)  # 7 inches wide
-    for number, name in enumerate(OUTPUTS, start=1):
+    assert len(re.findall(r"(?m)^ *\d+ +\d+ image +1050 ", images)) == len(PAGE_FIGURES)  # 7 inches wide
+    for number, name in enumerate(PAGE_FIGURES, start=1):
         assert f"Figure{number}." in printed and f"Table{number}." in printed
         for line in paper_tables.table(name, ROOT / "results").text:
             assert "".join("".join(line).split()).replace("**", "") in printed, (name, line)
@@ -250,7 +246,7 @@ def test_the_page_has_each_limitation_of_the_readme(ours, open_page):
 
 
 def test_each_linked_csv_file_has_the_names_of_its_table(ours):
-    for name in OUTPUTS:
+    for name in PAGE_FIGURES:
         table, path = paper_tables.table(name, ROOT / "results"), ours / "page" / f"{name}.csv"
         stored, expected, block = pd.read_csv(path, comment="#"), [], ""
         for first, *_ in table.text[1:]:
@@ -270,7 +266,7 @@ def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours
     assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
     assert page.locator("figure img:visible").first.get_attribute("src").endswith(".phone.png") == (width == PHONE)
     files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
-    assert {path.stem for path in files if path.suffix == ".pdf"} == set(OUTPUTS)
+    assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAGE_FIGURES)
     assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
 
 
