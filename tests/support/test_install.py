@@ -271,7 +271,7 @@ def test_the_main_experiment_trains_and_draws_beside_the_users_packages(site, tm
     project, options = write_project(tmp_path), ("--preset", "smoke", "--results", "mine")
     done = called(f"{site}{os.pathsep}{project}", project, console_of(site), "main_result", *options)
     assert done.returncode == 0 and "AL-DSGD" in done.stdout, done.stderr
-    assert (project / "mine" / "main_result_smoke.pdf").is_file()
+    assert (project / "mine" / "main_result.smoke.pdf").is_file()
 
 
 @pytest.mark.parametrize("beside_users_packages", [False, True])
