@@ -127,10 +127,8 @@ def test_every_number_in_a_sentence_comes_from_a_record():
 def test_numbers_of_tables_and_claims_have_names():
     numbers = Numbers(ROOT / "results")
     table = paper_tables.table("quickstart", ROOT / "results").rows.set_index("configuration")
-    cell = table.at["D-PSGD", "worst worker (%)"]
-    text = (
-        "a <!-- = quickstart | D-PSGD | worst worker (%) -->?<!-- / --> b <!-- = gain at the upper end -->?<!-- / -->"
-    )
+    cell = table.at["D-PSGD", "worst worker"]
+    text = "a <!-- = quickstart | D-PSGD | worst worker -->?<!-- / --> b <!-- = gain at the upper end -->?<!-- / -->"
     renewed = paper_tables.renew(text, ROOT / "results")
     assert (
         f"-->{cell}<!-- / --> b" in renewed and numbers.text("gain at the upper end") in renewed and "?" not in renewed

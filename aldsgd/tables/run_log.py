@@ -8,13 +8,13 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from aldsgd.baselines.discovery import METHODS, VARIANTS, label_of
 from aldsgd.logs import COLUMNS
 from aldsgd.records.keys import without_folders
 from aldsgd.records.packed import cell
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import tuples
 from aldsgd.tables.words import plain_name, without_folder
-from baselines.discovery import METHODS, VARIANTS, label_of
 
 #: The columns that say what a run stands for in its experiment, and the run, or None if it is planned and missing.
 #: The value of a column is one for the whole run, or an array with one for each row.

@@ -142,7 +142,8 @@ def _compare_runs(method: Algorithm, lr: float, found: Behaviour, times: list[in
         if place == len(times) // 2:
             halfway = {name: values.copy() for name, values in resumed.memory.items()}
         if place == len(times):
-            counter = _find_counter(resumed, halfway, times)
+            if counter := _find_counter(resumed, halfway, times):
+                break
             names = [name for name in resumed.memory if name != found.weight and method.state[name] != "row"]
             growth = {name: np.nan_to_num(resumed.memory[name] - halfway[name], posinf=0, neginf=0) for name in names}
         for name in growth if len(times) <= place < len(times) + len(repeated) else ():

@@ -112,7 +112,8 @@ class Used:
             return value.__name__, {}
         if is_users_function(value):
             return self.split_function(path, value)
-        if isinstance(value, type) and is_users_module(value.__module__):
+        # Cython's type of functions, such as that of numpy.random.rand, has a descriptor in place of a module.
+        if isinstance(value, type) and isinstance(value.__module__, str) and is_users_module(value.__module__):
             self.code.append(value)
             members = {name: each for name, each in vars(value).items() if callable(each) and "__annotate" not in name}
             members |= variables_of(value)
@@ -127,9 +128,8 @@ class Used:
     def split_object(self, path: str, value: Any) -> Parts:
         """Split a value that is not code. Only a short container, a wrapper or a method's arguments can hold code."""
         if isinstance(value, dict | list | tuple):
-            return None, dict(enumerate(value.values() if isinstance(value, dict) else value)) if len(
-                value
-            ) < 100 else {}
+            items = value.values() if isinstance(value, dict) else value
+            return None, dict(enumerate(items)) if len(items) < 100 else {}
         attributes = {} if isinstance(value, type) else getattr(value, "__dict__", {})
         return None, dict(enumerate([type(value), attributes.get("__wrapped__"), attributes.get("made_with")]))
 

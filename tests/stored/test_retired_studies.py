@@ -38,7 +38,7 @@ def test_the_table_has_the_recorded_accuracies(name):
     means = 100 * final_rows(name).groupby("label")["mean_accuracy"].mean()
     assert sorted(table.row_names) == sorted(means.index)
     for label, mean in means.items():
-        assert table.cell(label, "mean worker (%)").value.mean == pytest.approx(mean)
+        assert table.cell(label, "mean worker").value.mean == pytest.approx(mean)
 
 
 @pytest.mark.long
