@@ -20,7 +20,7 @@ from experiments.cli.study_command import make_parser
 from experiments.study.catalogue import paper_studies, with_extended
 from tests.helpers.calling import call
 from tests.helpers.clone import project_files
-from tests.helpers.studies import PAPER_FIGURES, PAPER_OUTPUTS, run_study
+from tests.helpers.studies import PAGE_FIGURES, run_study
 
 ROOT = Path(__file__).parents[2]
 #: What CONTRIBUTING.md calls optional.
@@ -131,8 +131,8 @@ class TestWithoutTheOptionalParts:
     def test_the_page(self, reduced):
         assert run_in(reduced, "-m", "figures.all", "--page", "--out", "shown").returncode == 0
         (page,) = (reduced / "shown").rglob("index.html")
-        for name, figure in zip(PAPER_OUTPUTS, PAPER_FIGURES, strict=True):
-            assert f"{figure}.png" in page.read_text(encoding="utf-8")
+        for name in PAGE_FIGURES:
+            assert f"{name}.png" in page.read_text(encoding="utf-8")
             expected = pd.read_csv(io.StringIO(paper_tables.render(name, ROOT / "results", "csv")), comment="#")
             pd.testing.assert_frame_equal(pd.read_csv(page.parent / "page" / f"{name}.csv", comment="#"), expected)
 

@@ -304,7 +304,7 @@ def test_the_command_takes_several_numbers_of_workers_and_nesterov_beside_no_mom
     options = "--methods dpsgd allreduce --graph ring --workers 3 4 --lr 0.1 --momentum 0 0.9 --nesterov"
     small = "--model logistic --train-images 100 --epochs 1 --tuning-seeds 7 --seeds 0 --jobs 1 --results"
     ended = call(run, *f"{options} {small}".split(), tmp_path)
-    assert ended.code == 0 and "3 workers | 4 workers |" in ended.out, ended.err
+    assert ended.code == 0 and "3 workers | 4 workers |" in " ".join(ended.out.split()), ended.err
     trials = [each.config for each in RunStore(tmp_path).runs() if each.config.get("validation")]
     tried = {(config["workers"], config.get("momentum"), config.get("nesterov")) for config in trials}
     assert tried == {(workers, *own) for workers in (3, 4) for own in ((None, None), (0.9, True))}
