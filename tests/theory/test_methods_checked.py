@@ -242,7 +242,7 @@ class CountingInState(ALDSGD):
         (lambda: PausingByNumbers(DPSGD(ring(4))), "could not trace to its leaders alone"),
         (lambda: Extrapolating(DPSGD(ring(4))), "negative weights"),
         (lambda: Counting(DPSGD(ring(4))), "its attribute calls"),
-        (lambda: CountingInState(DPSGD(ring(4))), "memory that changes its weights"),
+        (lambda: CountingInState(DPSGD(ring(4))), "a counter in its state"),
         (lambda: Clipped(DPSGD(ring(4))), "not linear"),
         (lambda: ALDSGD(DPSGD(ring(4)), judge="average", selection="soft", p1=3.0), "depend on earlier steps"),
     ],
