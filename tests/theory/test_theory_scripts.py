@@ -313,11 +313,11 @@ def test_each_graph_of_ones_own_has_tables_of_its_own(monkeypatch, tmp_path):
 def test_a_full_disk_is_one_line(monkeypatch, capsys, tmp_path, room):
     calls, write = no_work(monkeypatch, "theory_rate"), Path.write_bytes
 
-    def full(path, content):
+    def full(path, data):
         if len(written) == room:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         written.append(path)
-        return write(path, content)
+        return write(path, data)
 
     written = []
     monkeypatch.setattr(Path, "write_bytes", full)

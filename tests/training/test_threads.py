@@ -194,11 +194,16 @@ def test_a_record_names_the_threads_that_its_run_used(tmp_path, options, layout)
 @pytest.mark.long
 @pytest.mark.skipif(sys.platform != "linux" or os.cpu_count() < 2, reason="GNU OpenMP on several cores")
 def test_torchs_threads_sleep_between_operations():
-    """With this spin count, a thread that spins never sleeps."""
+    """With this spin count, a thread that begins to spin never sleeps.
+
+    A thread decides that when it begins to wait. So torch's threads exist before the idle ones, which would otherwise
+    spin through their first wait. With the default count, that takes milliseconds.
+    """
     program = """if True:
         import pathlib, time, torch
         from aldsgd.engines.threaded import without_spinning
         torch.set_num_threads(2)
+        torch.ones(2**17)
         with without_spinning():
             torch.ones(2**17)
             states = pathlib.Path("/proc/self/task")
