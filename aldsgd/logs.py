@@ -8,7 +8,7 @@ pandas and seaborn, a NaN is never skipped: a diverged run makes every mean that
 import csv
 import math
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -20,6 +20,8 @@ import aldsgd
 BLOCK = ["dataset", "model", "graph", "comparison"]
 METHOD = [*BLOCK, "method"]
 RUN = [*METHOD, "seed"]
+#: The heading of a gain -> the column that it is a difference of.
+GAINS = {"gain, mean": "mean", "gain, worst": "worst"}
 #: The columns of a log, with their types. A cell of a float or an "Int64" may be blank.
 COLUMNS = {
     **dict.fromkeys(("study", "preset", *METHOD, "baseline"), "str"),
@@ -153,6 +155,12 @@ def final_values(log: pd.DataFrame) -> pd.DataFrame:
     return over_workers(last_epoch(log))
 
 
+def with_workers(log: pd.DataFrame) -> pd.DataFrame:
+    """Return the ``final_values``, and the accuracy of each single worker in a column named by its number."""
+    workers = last_epoch(log).pivot(index=RUN, columns="worker", values="test_accuracy").rename(columns=str)
+    return final_values(log).join(workers, on=RUN)
+
+
 def paired_gains(
     runs: pd.DataFrame, columns: Sequence[str], over: str = "baseline", by: Sequence[str] = ()
 ) -> pd.DataFrame:
@@ -169,6 +177,52 @@ def paired_gains(
         # Equal accuracies that were averaged in another order differ by rounding, which t would call significant.
         gains[name] = (own - other).mask(np.isclose(own, other, rtol=8 * np.finfo(float).eps, atol=0), 0.0)
     return gains
+
+
+def gain_rows(runs: pd.DataFrame, over: str, gains: Mapping[str, str] = GAINS) -> pd.DataFrame:
+    """Return the ``paired_gains`` under their headings, as rows of a table that have no other values."""
+    pairs = paired_gains(runs, list(gains.values()), over)
+    values = {heading: pairs[column] for heading, column in gains.items()}
+    return pairs[[*RUN, "core", "diverged"]].assign(baseline=pairs[over], only_gains=True, **values)
+
+
+def variant_name(method: str, core: str) -> str:
+    """Return the name of the row that has a user's variant minus AL-DSGD."""
+    return f"{method.partition(' on ')[0]} minus AL-DSGD{', on MATCHA' * (core == 'matcha')}"
+
+
+def with_gains(runs: pd.DataFrame, gains: Mapping[str, str] = GAINS) -> pd.DataFrame:
+    """Add each run's gains over its baseline. A user's variant gets further rows, with its gains over AL-DSGD."""
+    runs = mark_borrowed(runs)
+    variants = gain_rows(runs[runs.original.ne(runs.baseline) | runs.original.eq("")], "original", gains)
+    variants["method"] = [*map(variant_name, variants.method, variants.core)]
+    runs = runs.merge(gain_rows(runs, "baseline", gains)[[*RUN, *gains]], "left", RUN)
+    return pd.concat([runs, variants], ignore_index=True)
+
+
+def target_reference(points: pd.DataFrame) -> pd.DataFrame:
+    """Return the rows of ``over_workers`` that set the target: D-PSGD on equal terms, or else the first method."""
+    preferred = points[(points.method == "D-PSGD") & (points.comparison == "on equal terms")]
+    first = (points if preferred.empty else preferred).iloc[0]
+    return points[(points[METHOD] == first[METHOD]).all(axis="columns")]
+
+
+def target_accuracy(points: pd.DataFrame) -> float:
+    """Return 95 % of the accuracy at which the reference's mean worker ends. It is NaN if the reference diverged."""
+    return 0.95 * target_reference(points).groupby("seed").tail(1)["mean"].mean(skipna=False)
+
+
+def first_at_target(points: pd.DataFrame, target: float | pd.Series, stays: bool = False) -> pd.DataFrame:
+    """Return a row for each run, with the ``epoch`` and ``logical_bytes`` at which its mean worker reaches a target.
+
+    They are NaN if it never does. With ``stays``, it must not fall below the target again.
+    """
+    points = points.assign(reached=points["mean"] >= target).reset_index(drop=True)
+    if stays:
+        points["reached"] = points[::-1].groupby(RUN)["reached"].cummin()
+    costs = {"epoch": float, "logical_bytes": float}
+    first = points.loc[points["reached"], [*RUN, *costs]].drop_duplicates(RUN).astype(costs)
+    return points.drop_duplicates(RUN, keep="last").drop(columns=["reached", *costs]).merge(first, "left", RUN)
 
 
 def t_interval(values: Sequence[float] | pd.Series | np.ndarray) -> tuple[float, float]:

@@ -21,11 +21,12 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
-from aldsgd.logs import final_values
+from aldsgd.logs import final_values, gain_rows, with_gains
 from aldsgd.tables.cells import Table, heading_row
+from aldsgd.tables.setting import block_names
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import ablation_answer
-from experiments.report.paper.workers import FINAL_COLUMNS, differences, method_lines, paper_table, with_gains
+from experiments.report.paper.workers import FINAL_COLUMNS, method_lines, paper_table
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import ROTATING
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial
@@ -70,7 +71,7 @@ def table(log: pd.DataFrame) -> Table:
         ]
     runs = with_gains(runs)
     # The single parts of AL-DSGD are our runs, and not the authors'.
-    runs["block"] = runs["block"].replace("As the authors compare", "Added to the authors' D-PSGD")
+    runs["block"] = block_names(runs).replace("As the authors compare", "Added to the authors' D-PSGD")
     lines = method_lines(runs, FINAL_COLUMNS, "weights", "pulls")
     if rotation := method_lines(gain_of_rotation(runs), FINAL_COLUMNS):
         lines += [heading_row("method", "Rotation on equal terms: three graphs minus graph A"), *rotation]
@@ -85,11 +86,11 @@ def table(log: pd.DataFrame) -> Table:
 
 def gain_of_rotation(runs: pd.DataFrame) -> pd.DataFrame:
     """Return each method on equal terms minus the same method on graph A alone, paired by seed."""
-    runs = runs.dropna(subset="key").assign(block="", fixed=runs["method"] + " on graph A")
+    runs = runs.dropna(subset="key").assign(fixed=runs["method"] + " on graph A")
     fixed = runs[runs["comparison"] == EQUAL_TERMS_ONE_GRAPH]
     fixed = fixed.assign(comparison=EQUAL_TERMS, method=fixed["fixed"], fixed="")
-    pairs = differences(pd.concat([runs[runs["comparison"] == EQUAL_TERMS], fixed]), "fixed")
-    return pairs.reindex(columns=runs.columns)
+    pairs = gain_rows(pd.concat([runs[runs["comparison"] == EQUAL_TERMS], fixed]), "fixed")
+    return pairs.reindex(columns=runs.columns).assign(block="")
 
 
 STUDY = Study(

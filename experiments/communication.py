@@ -23,14 +23,24 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
-from aldsgd.logs import METHOD, RUN, curves, final_values, over_workers
+from aldsgd.logs import (
+    GAINS,
+    METHOD,
+    RUN,
+    curves,
+    final_values,
+    first_at_target,
+    over_workers,
+    target_accuracy,
+    with_gains,
+)
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import GAIN, Column
 from aldsgd.tables.setting import listed
-from aldsgd.tables.targets import describe_target, first_at_target, target_accuracy
+from aldsgd.tables.targets import describe_target
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import bytes_answer
-from experiments.report.paper.workers import GAINS, OVER_BASE, method_lines, paper_table, with_gains
+from experiments.report.paper.workers import OVER_BASE, method_lines, paper_table
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import four_methods
 from experiments.shared.trials import Trial

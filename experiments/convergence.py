@@ -23,13 +23,13 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
-from aldsgd.logs import RUN, curves, final_values, over_workers
+from aldsgd.logs import RUN, curves, final_values, over_workers, with_gains
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import ACCURACY, GAIN, Column
 from aldsgd.tables.setting import describe_test_images
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import speed_answer
-from experiments.report.paper.workers import OVER_BASE, method_lines, paper_table, with_gains
+from experiments.report.paper.workers import OVER_BASE, method_lines, paper_table
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import four_methods
 from experiments.shared.trials import Trial

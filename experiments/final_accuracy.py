@@ -27,11 +27,12 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
+from aldsgd.logs import with_gains, with_workers
 from aldsgd.tables.cells import Table
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import answers, verdicts_of_seed_0
 from experiments.report.paper.rules import SPARSE_GRAPH
-from experiments.report.paper.workers import workers_table
+from experiments.report.paper.workers import OVER_BASE, WORKERS, method_lines, paper_table, worker_columns
 from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
 from experiments.shared.trials import Trial
@@ -55,7 +56,8 @@ def trials(preset: str) -> Iterator[Trial]:
 
 def table(log: pd.DataFrame) -> Table:
     """Return each worker's final accuracy, their mean and the worst, and the gains over the base algorithm."""
-    return workers_table(log)
+    runs = with_gains(with_workers(log))
+    return paper_table("Final accuracy", log, method_lines(runs, worker_columns(runs)), WORKERS, OVER_BASE)
 
 
 STUDY = Study(

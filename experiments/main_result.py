@@ -31,13 +31,13 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
-from aldsgd.logs import METHOD, pooled
+from aldsgd.logs import METHOD, gain_rows, pooled, with_gains, with_workers
 from aldsgd.tables.cells import Cell, Table, heading_row
 from aldsgd.tables.means import Line
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import main_answers, main_verdicts_by_seed
 from experiments.report.paper.full_size import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, EVERY_EDGE
-from experiments.report.paper.workers import WORKERS, differences, method_lines, paper_table, with_gains, with_workers
+from experiments.report.paper.workers import WORKERS, apart_lines, method_lines, paper_table, worker_columns
 from experiments.settings import CIFAR10, MID_SEEDS
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.trials import AUTHORS, Trial
@@ -69,10 +69,10 @@ def trials(preset: str) -> Iterator[Trial]:
 
 def table(log: pd.DataFrame) -> Table:
     """Return each worker's final accuracy and the gains: the authors' pair, our controls, and on equal terms."""
-    log, apart = pooled(log), log[log["apart"]]
-    runs, columns = with_workers(log)
-    runs = with_gains(runs)
-    with_seeds = not apart.empty or log.groupby(METHOD)["seed"].agg(frozenset).nunique() > 1
+    runs = with_workers(log)
+    columns = worker_columns(runs)
+    log, runs, apart = pooled(log), with_gains(pooled(runs)), apart_lines(runs, columns)
+    with_seeds = bool(apart) or log.groupby(METHOD)["seed"].agg(frozenset).nunique() > 1
     lines_of = partial(method_lines, columns=columns, with_seeds=with_seeds)
     has_papers_task = (log[list(PAPERS_TASK)] == pd.Series(PAPERS_TASK)).all(axis=None)
 
@@ -87,10 +87,8 @@ def table(log: pd.DataFrame) -> Table:
     notes += ["A gain uses the seeds that both of its rows have."] * with_seeds
     notes += [note for method, note in OUR_ROWS.items() if log["method"].eq(method).any()]
 
-    if not apart.empty:
-        renamed = {name: f"{name}, further seeds" for name in apart["method"].unique()}
-        further = with_gains(with_workers(apart.replace({"method": renamed, "baseline": renamed}))[0])
-        lines += lines_of(further.assign(block="GPU runs that differ from seed 0"))
+    if apart:
+        lines += apart
         notes.append("The block of GPU runs has means over its seeds, and is kept apart by a pre-registered rule.")
     if has_papers_task:
         announced = {f"gain, {name}": Cell(points, "{:+.1f}".format) for name, points in ANNOUNCED.items()}
@@ -104,7 +102,7 @@ def minus_control(runs: pd.DataFrame) -> pd.DataFrame:
     """Return what the leaders add to the rotation: AL-DSGD minus the control, paired by seed."""
     control = next((method for method in runs["method"] if method.startswith(CONTROL_ROW)), "")
     runs = runs.assign(control=runs["algorithm"].map({"aldsgd": control}).fillna(""))
-    return differences(runs, "control").assign(method="AL-DSGD minus control")
+    return gain_rows(runs, "control").assign(method="AL-DSGD minus control")
 
 
 def outside_check() -> list[Line]:

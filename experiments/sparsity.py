@@ -26,14 +26,14 @@ if not __package__:  # started by its path instead of with python -m
 
 import pandas as pd
 
-from aldsgd.logs import final_values, mark_borrowed, paired_gains, pooled
+from aldsgd.logs import final_values, mark_borrowed, paired_gains, pooled, variant_name
 from aldsgd.tables.cells import Table, heading_row
 from aldsgd.tables.means import GAIN, Column, Line
 from aldsgd.tables.setting import level_name
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import answers, verdicts_of_seed_0
 from experiments.report.paper.rules import RANGE_OF_GAINS
-from experiments.report.paper.workers import paper_table, variant_name
+from experiments.report.paper.workers import paper_table
 from experiments.settings import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
 from experiments.shared.trials import AUTHORS, Trial

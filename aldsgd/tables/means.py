@@ -11,7 +11,8 @@ from typing import Any, Literal
 
 import pandas as pd
 
-from aldsgd.support.statistics import Interval, mean_interval, verdict
+from aldsgd.logs import t_interval
+from aldsgd.support.statistics import Interval, verdict
 from aldsgd.tables.cells import Cell, Estimate, Table, heading_row, number
 from aldsgd.tables.setting import span
 
@@ -73,8 +74,8 @@ class Column:
         values = list(seeds)
         if not values:
             return self.cell(None)
-        mean = mean_interval(values)
-        mean = Interval(self.scale * mean.mean, self.scale * mean.half_width, mean.n)
+        centre, half_width = t_interval(values)
+        mean = Interval(self.scale * centre, self.scale * half_width, len(values))
         diverged = sum(not math.isfinite(value) for value in values)
         return self.cell(mean, _diverged(diverged, mean.n) if diverged else self.write(mean))
 

@@ -14,10 +14,10 @@ from matplotlib.lines import Line2D
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.logs import METHOD, curves, drop_epochs, over_workers
+from aldsgd.logs import METHOD, curves, drop_epochs, over_workers, target_accuracy
 from aldsgd.plots import palette, panels, seeds, style, values
 from aldsgd.plots.command import main
-from aldsgd.tables.targets import describe_target, target_accuracy
+from aldsgd.tables.targets import describe_target
 
 SUBJECT = "The mean of the workers' test accuracies against the bytes that all workers have sent."
 DROPS = (

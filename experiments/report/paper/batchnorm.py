@@ -9,13 +9,12 @@ from pathlib import Path
 
 import pandas as pd
 
-from aldsgd.logs import drop_epochs, over_workers, pooled
+from aldsgd.logs import drop_epochs, first_at_target, over_workers, pooled, target_accuracy
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval, verdict
 from aldsgd.tables.cells import Estimate, Table
 from aldsgd.tables.means import GAIN, Column, Line, table_of_lines
 from aldsgd.tables.setting import span
-from aldsgd.tables.targets import first_at_target, target_accuracy
 from experiments.running.configuration import RunConfig
 from experiments.settings import MID, MID_SEEDS, PAPER
 from experiments.shared.trials import Trial

@@ -4,13 +4,13 @@ from collections.abc import Callable
 
 import pandas as pd
 
-from aldsgd.logs import final_values, paired_gains
+from aldsgd.logs import final_values, paired_gains, with_gains
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import GAIN, Column
 from aldsgd.tables.setting import listed
 from experiments.report.paper.full_size import MATCHA, ON_MATCHA
 from experiments.report.paper.rules import exceeds
-from experiments.report.paper.workers import FINAL_COLUMNS, method_lines, paper_table, with_gains
+from experiments.report.paper.workers import FINAL_COLUMNS, method_lines, paper_table
 
 ROTATION = "MATCHA (control)"
 DPSGD, CONNECTED = "authors' D-PSGD", "authors' D-PSGD (matchings exchanged)"

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pandas as pd
 
+from aldsgd.logs import first_at_target, target_accuracy
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval, over_seeds
 from aldsgd.tables.cells import Cell, Table
 from aldsgd.tables.means import Line, table_of_lines
-from aldsgd.tables.targets import first_at_target, target_accuracy
 from experiments.report.evaluations import (
     CONTROL,
     DPSGD,

@@ -5,12 +5,11 @@ from pathlib import Path
 
 import pandas as pd
 
-from aldsgd.logs import describe_missing, drop_epochs
+from aldsgd.logs import describe_missing, drop_epochs, first_at_target, target_accuracy
 from aldsgd.records.listings import MissingRuns
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import ACCURACY, Column, means_table
 from aldsgd.tables.setting import level_name, listed
-from aldsgd.tables.targets import first_at_target, target_accuracy
 from experiments.report.paper.full_size import TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.rules import Verdict
 from experiments.settings import SEEDS
@@ -29,11 +28,6 @@ BYTE_COMPARISONS = {
 }
 
 
-def _reach_targets(points: pd.DataFrame, *, stays: bool) -> pd.DataFrame:
-    """Return the epoch and the bytes at which each run reaches its own ``target``."""
-    return first_at_target(points.assign(above=points["mean"] - points["target"]), 0, "above", stays=stays)
-
-
 def compared_costs(runs: FullSizeRuns) -> list[pd.DataFrame]:
     """Return the cost of first reaching the target, and that of staying above it, for the runs that are compared."""
     points = pd.concat(
@@ -41,7 +35,7 @@ def compared_costs(runs: FullSizeRuns) -> list[pd.DataFrame]:
         for name, (base, reference) in BYTE_COMPARISONS.items()
         for each in (name, base)
     )
-    return [_reach_targets(points, stays=stays) for stays in (False, True)]
+    return [first_at_target(points, points["target"], stays) for stays in (False, True)]
 
 
 def mean_bytes(costs: pd.DataFrame) -> pd.Series:
@@ -118,7 +112,7 @@ def curves_table(root: Path) -> Table:
     runs[list(models)] = by_run[list(models.values())].mean()
     runs["training loss"] = FullSizeRuns.load(root).log.groupby("key")["train_loss"].mean()
     for heading, stays in {"GB to reach": False, "GB to stay": True}.items():
-        runs[heading] = _reach_targets(points, stays=stays).set_index("key")["logical_bytes"]
+        runs[heading] = first_at_target(points, points["target"], stays).set_index("key")["logical_bytes"]
     gigabytes = Column(1e-9, digits=0, is_cost=runs["target"].notna().all())
     columns = dict.fromkeys(models, ACCURACY) | {"training loss": Column(digits=3)}
     subject = (

@@ -5,11 +5,11 @@ from dataclasses import replace
 
 import pandas as pd
 
-from aldsgd.logs import final_values
+from aldsgd.logs import final_values, with_gains
 from aldsgd.support.statistics import LEVEL, Interval, holm, p_value
 from aldsgd.tables.cells import Cell, Table
 from aldsgd.tables.means import ACCURACY, GAIN
-from experiments.report.paper.workers import method_lines, paper_table, with_gains
+from experiments.report.paper.workers import method_lines, paper_table
 
 PREREGISTERED_SEEDS = tuple(range(10, 20))
 NUM_COMPARISONS = 3

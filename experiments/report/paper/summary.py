@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from aldsgd.logs import final_values, paired_gains, pooled
+from aldsgd.logs import final_values, paired_gains, pooled, with_gains
 from aldsgd.records.listings import MissingRuns
 from aldsgd.tables.cells import Cell, Table
 from aldsgd.tables.means import GAIN, Line, mean_lines, table_of_lines
@@ -14,7 +14,7 @@ from aldsgd.tables.setting import describe_setting, level_name, listed, span
 from experiments.report.paper import rules
 from experiments.report.paper.full_size import ANNOUNCED, TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.leader_effects import count_verdicts
-from experiments.report.paper.workers import FINAL_COLUMNS, method_lines, with_gains
+from experiments.report.paper.workers import FINAL_COLUMNS, apart_lines, method_lines
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, method_name
 from experiments.study.catalogue import load_log
@@ -37,10 +37,7 @@ def main_headline_table(root: Path) -> Table:
     lines = method_lines(with_gains(pooled(runs)).assign(block=""), FINAL_COLUMNS, with_seeds=with_seeds)
     announced = {f"gain, {worker}": Cell(points, "{:+.1f}".format) for worker, points in ANNOUNCED.items()}
     lines.append({"method": "announced gain", **announced})
-    if not (apart := runs[runs["apart"]]).empty:
-        names = apart[["method", "baseline"]].map(lambda name: name and f"{name}, further seeds")
-        apart = with_gains(apart.assign(**names)).assign(block="GPU runs that differ from seed 0")
-        lines += method_lines(apart, FINAL_COLUMNS, with_seeds=True)
+    lines += apart_lines(runs, FINAL_COLUMNS)
     caption = (
         "Test accuracy (%) with the narrow ResNet-50 on CIFAR-10 after 200 epochs: the mean over workers, the worst "
         "worker, and their gains over the baseline in percentage points. The control is AL-DSGD without its leaders, "
