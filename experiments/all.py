@@ -41,7 +41,6 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import Planned
 from experiments.running.cost import by_seed, format_costs
 from experiments.running.download_hint import print_download_hint
-from experiments.running.forecast import missing_runs
 from experiments.running.gpus import check_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.versions.present import present
@@ -137,7 +136,7 @@ def main(session: Session) -> None:
         folders.insert(0, default_folder())
         run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
     runs = labelled({each.name: each.runs for each in run_lists})
-    missing = missing_runs(RunStore(how.results), runs)
+    missing = [run for run in runs if RunStore(how.results).load(run[2].record()) is None]
     print(*notes, f"Results in {' and '.join(folders)}:", *summary(totals, run_lists, missing), sep="\n")
     if options.list or not missing:
         print(format_costs(by_seed([config for _, _, config in missing]), how, measure=options.measure))

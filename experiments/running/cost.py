@@ -2,17 +2,17 @@
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from aldsgd.data.catalogue import DATASETS
-from aldsgd.records.store import RunStore
 from aldsgd.support.errors import amount
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.default_device import prefers_gpu
-from experiments.running.estimate import REFERENCE_GPU, kind_of, on_gpu, roughly
+from experiments.running.estimate import REFERENCE_GPU, on_gpu, roughly
+from experiments.running.gpus import expected_gpu_count
 from experiments.running.options import Execution
-from experiments.running.placement import Job, place
+from experiments.running.placement import Job, Placement, jobs_of, place
 
 #: One CPU core and one GPU. Pages and captions use these, so that they are the same on every machine.
 ONE_CORE, ONE_GPU = Execution(threads=1, may_choose_gpu=True), Execution(device="cuda")
@@ -20,64 +20,26 @@ ONE_CORE, ONE_GPU = Execution(threads=1, may_choose_gpu=True), Execution(device=
 LOG_BYTES, CUDA_BYTES = 1e6, 3e9
 
 
-@dataclass(frozen=True)
-class Cost:
-    """The expected time of some runs on one device.
-
-    Attributes:
-        device: The device in words, such as "one NVIDIA H200".
-        by_key: The seconds of each run.
-        at_once: The number of runs that are trained at the same time.
-    """
-
-    device: str
-    by_key: Mapping[str, float]
-    at_once: int
-
-    def seconds(self, keys: Iterable[str]) -> float:
-        return estimate.total_seconds([self.by_key[key] for key in keys], self.at_once)
-
-
-def jobs_of(configs: Iterable[RunConfig], execution: Execution) -> list[Job]:
-    """Return a job for each distinct run. An interrupted run counts only with the share that is left."""
-    configs = {config.key: config for config in configs}.values()
-    if execution.results is None:
-        return [Job(config, estimate.tabulated_workload(config)) for config in configs]
-    store = RunStore(execution.results)
-    return [Job.from_store(store, config) for config in configs]
-
-
-def cost_on(
-    jobs: Sequence[Job], execution: Execution, gpu: str = REFERENCE_GPU, factors: Mapping[tuple, float] | None = None
-) -> Cost:
-    """Return the cost of the jobs as a command would place them.
-
-    ``factors`` has the measured time divided by the expected time for each kind of run, on the CPU or on ``gpu``.
-    """
-    placement = place(jobs, execution)
-    at_once, by_key = min(placement.common.jobs, len(jobs)), {}
-    for job in jobs:
-        expected = job.seconds(replace(placement.of(job.config), jobs=at_once))
-        by_key[job.config.key] = expected * (factors or {}).get(kind_of(job.config), 1.0)
+def describe_device(placement: Placement, gpu: str = REFERENCE_GPU) -> str:
+    """Return the device in words, such as "one NVIDIA H200"."""
+    execution = placement.common
     if on_gpu(execution):
-        count = 1
-        if execution.gpus:
-            from experiments.running.gpus import expected_gpu_count
-
-            count = expected_gpu_count(execution)
-        device = f"{count} x {gpu}" if count > 1 else f"one {gpu}"
-    else:
-        cores = min(estimate.cores(), execution.jobs * estimate.threads_of(execution))
-        device = f"{cores} CPU cores" if cores > 1 else "one CPU core"
-    return Cost(device, by_key, at_once)
+        count = expected_gpu_count(execution) if execution.gpus else 1
+        return f"{count} x {gpu}" if count > 1 else f"one {gpu}"
+    cores = min(estimate.cores(), execution.jobs * estimate.threads_of(execution))
+    return f"{cores} CPU cores" if cores > 1 else "one CPU core"
 
 
-def expected_costs(jobs: Sequence[Job], execution: Execution) -> list[Cost]:
-    """Return the cost on the device of a command. If it would take a GPU by itself, return that and the CPU's."""
+def expected_placements(jobs: Sequence[Job], execution: Execution) -> dict[str, Placement]:
+    """Return the placement on the device of a command, under the device's name.
+
+    If the command would take a GPU by itself, return that and the CPU's. If the time is unknown, return none.
+    """
     if not jobs or not all(estimate.is_predictable(job.config) for job in jobs):
-        return []
+        return {}
     on_a_gpu = [replace(execution, device="cuda")] if prefers_gpu(jobs, execution) else []
-    return [cost_on(jobs, each) for each in [*on_a_gpu, execution]]
+    placements = (place(jobs, each) for each in [*on_a_gpu, execution])
+    return {describe_device(placement): placement for placement in placements}
 
 
 def by_dataset(configs: Sequence[RunConfig]) -> dict[str, list[RunConfig]]:
@@ -113,14 +75,14 @@ def describe_cost(configs: Iterable[RunConfig], execution: Execution | None = No
     Without ``execution``, the sentence is the same on every machine.
     """
     jobs = jobs_of(configs, execution or ONE_CORE)
-    if not (costs := expected_costs(jobs, execution or ONE_CORE)):
+    if not (placements := expected_placements(jobs, execution or ONE_CORE)):
         return ""
-    configs, (first, *others) = [job.config for job in jobs], costs
+    configs, first = [job.config for job in jobs], next(iter(placements.values()))
     parts = _parts(by_dataset(configs), by_seed(configs))
     details = "; ".join(f"{name}: {roughly(first.seconds(keys))}" for name, keys in parts.items())
-    sentence = f"Training takes about {roughly(first.seconds(first.by_key))} on {first.device}"
-    sentence += f" ({details})" if details else ""
-    return sentence + "".join(f", or {roughly(cost.seconds(cost.by_key))} on {cost.device}" for cost in others) + "."
+    totals = [f"{roughly(placement.seconds())} on {device}" for device, placement in placements.items()]
+    totals[0] += f" ({details})" if details else ""
+    return f"Training takes about {', or '.join(totals)}."
 
 
 def format_costs(stages: Mapping[str, Sequence[RunConfig]], execution: Execution, *, measure: bool = False) -> str:
@@ -133,18 +95,20 @@ def format_costs(stages: Mapping[str, Sequence[RunConfig]], execution: Execution
     if not jobs:
         return "0 runs to train."
     if measure:
-        from experiments.running.timing import measure_factors  # only this needs torch
+        from experiments.running.timing import measure_placement  # only this needs torch
 
-        costs, notes = [cost_on(jobs, *measure_factors(jobs, execution))], []
-    elif costs := expected_costs(jobs, execution):
-        notes = _untimed(configs, execution) if on_gpu(execution) or len(costs) > 1 else []
+        measured, gpu = measure_placement(jobs, execution)
+        placements, notes = {describe_device(measured, gpu): measured}, []
+    elif placements := expected_placements(jobs, execution):
+        notes = _untimed(configs, execution) if on_gpu(execution) or len(placements) > 1 else []
         notes.append("These are estimates. --measure times this machine's GPU or CPU.")
     else:
         return f"{amount(len(jobs), 'run')} to train. The time is unknown for a custom model or dataset; use --measure."
 
-    parts = _parts(stages, by_dataset(configs)) | {"total": list(costs[0].by_key)}
-    rows = [["", "runs", *(f"on {cost.device}" for cost in costs)]]
-    rows += [[name, str(len(keys)), *(roughly(cost.seconds(keys)) for cost in costs)] for name, keys in parts.items()]
+    parts = _parts(stages, by_dataset(configs)) | {"total": [config.key for config in configs]}
+    rows = [["", "runs", *(f"on {device}" for device in placements)]]
+    for name, keys in parts.items():
+        rows.append([name, str(len(keys)), *(roughly(each.seconds(keys)) for each in placements.values())])
     widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
     lines = ["  ".join(["", name.ljust(widths[0]), *map(str.rjust, cells, widths[1:])]) for name, *cells in rows]
     return "\n".join([f"{amount(len(jobs), 'run')} to train:", *lines, *notes])

@@ -8,9 +8,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.running.configuration import Planned
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
@@ -22,18 +20,13 @@ GPU_CHOICES = ("auto", "streams", "triton")
 
 
 def _can_use_gpu(job: Job) -> bool:
-    """A user's model or method may assume the CPU, and asynchronous steps are too small to keep a GPU busy."""
+    """A user's model or method may assume the CPU, and asynchronous steps are too small to keep a GPU busy.
+
+    A run that will be compared with one of a CPU should share its rounding.
+    """
     config = job.config
-    return not (job.has_custom_method or ":" in config.model or config.in_virtual_time or config.real)
-
-
-def is_compared_with_the_cpu(store: RunStore, entries: Sequence[Planned], missing: Sequence[Planned]) -> bool:
-    """Return whether a missing run will be paired with a stored run of a CPU, whose rounding it should share."""
-    from experiments.running.arithmetic import Partners
-
-    keys = {config.key for *_, config in missing}
-    partners = Partners(store, [config for *_, config in entries if config.key not in keys])
-    return any(partner and not partner.gpu for partner in (partners.of(config) for *_, config in missing))
+    is_custom = job.has_custom_method or ":" in config.model
+    return not (is_custom or config.in_virtual_time or config.real or job.is_paired_with_cpu)
 
 
 def prefers_gpu(jobs: Sequence[Job], execution: Execution) -> bool:
@@ -52,7 +45,7 @@ def with_chosen_gpus(jobs: Sequence[Job], execution: Execution) -> Execution:
     on_a_gpu, insists = replace(execution, device="cuda"), has_open_choice(execution)
     whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late
     may_move = prefers_gpu(jobs, execution) and any(gpu.is_idle for gpu in ranked_gpus())
-    if insists or (may_move and place(whole, on_a_gpu).seconds < place(whole, execution).seconds):
+    if insists or (may_move and place(whole, on_a_gpu).seconds() < place(whole, execution).seconds()):
         needed_bytes = max((job.memory(on_a_gpu) for job in jobs), default=0)
         with suppress(ConfigError):  # torch can use none, which ``check_gpus`` reports if one was asked for
             chosen = choose_gpus(needed_bytes, execution.gpus or 1, insists=insists)

@@ -6,9 +6,9 @@ This module does not import torch, which alone takes seconds to load.
 import os
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import Any
 
@@ -17,20 +17,16 @@ from aldsgd.support.errors import ConfigError, amount
 from aldsgd.training.watching import WIDTH
 from experiments.running import estimate
 from experiments.running.configuration import Planned, RunConfig
-from experiments.running.default_device import (
-    PATIENCE_SECONDS,
-    is_compared_with_the_cpu,
-    with_chosen_gpus,
-)
-from experiments.running.estimate import DAY, REFERENCE_GPU, kind_of, on_gpu, roughly, run_seconds, total_seconds
+from experiments.running.default_device import PATIENCE_SECONDS, with_chosen_gpus
+from experiments.running.estimate import DAY, REFERENCE_GPU, kind_of, on_gpu, roughly, total_seconds
 from experiments.running.gpus import idle_gpus_note
 from experiments.running.options import Execution, launched
-from experiments.running.placement import Job, Placement, place
+from experiments.running.placement import Job, jobs_of, place
 
 #: A run reports its speed after so many seconds and steps, again at this interval, and after its last step.
 MEASURE_SECONDS, MEASURE_STEPS = 10.0, 3
-#: The total is announced again if it is off by this factor, but at most once in so many seconds.
-TOLERANCE, REPEAT_SECONDS = 1.25, 60.0
+#: Without a bar, the progress is printed at most once in so many seconds.
+LINE_SECONDS = 60.0
 
 
 @dataclass(frozen=True)
@@ -69,47 +65,28 @@ class Stopwatch:
             self.report(Pace(seconds / (step - self._first[0]), min(step + 1, self.steps), self.steps))
 
 
-def missing_runs(store: RunStore, entries: Iterable[Planned]) -> list[Planned]:
-    """Return the entries whose runs are not complete in the store."""
-    return [entry for entry in entries if store.load(entry[2].record()) is None]
-
-
 class Forecast:
-    """The time that the ``missing`` runs of a command will take, and the display of their progress."""
+    """The time that the jobs of a command will take, and the display of their progress."""
 
-    def __init__(self, missing: Sequence[Planned], execution: Execution) -> None:
-        self.configs = {config.key: config for *_, config in missing}
-        store = RunStore(execution.results)
-        jobs = [Job.from_store(store, config) for config in self.configs.values()]
-        # Otherwise the runner decides between the CPU and a GPU, once it has the data.
-        if on_gpu(execution) or all(map(estimate.is_predictable, self.configs.values())):
-            execution = with_chosen_gpus(jobs, execution)
-        self._adopt(jobs, place(jobs, execution))
+    def __init__(self, jobs: Sequence[Job], execution: Execution) -> None:
+        self.placement, self.execution = place(jobs, execution), execution
+        self._jobs = {job.config.key: job for job in jobs}
+        self._left = {job.config.key: job.left for job in jobs}
         # Measured time divided by expected time: for each kind of run, and for the kinds not measured yet.
         self._factors: dict[tuple, float] = {}
         self._machine_factor = 1.0
-        self._announced_end: float | None = None
-        self._announced_at = 0.0
+        self._next_line_at = 0.0
         self._advice: set[str] = set()
         self._bar: Any = None
 
-    def _adopt(self, jobs: Sequence[Job], placement: Placement) -> None:
-        self.placement = placement
-        self.execution = replace(placement.common, jobs=max(1, min(placement.common.jobs, len(jobs))))
-        self._left = {job.config.key: job.left for job in jobs}
-        self._has_long_run = any(job.is_long for job in jobs)
-        self._expected = {}
-        for job in jobs:
-            placed = replace(placement.of(job.config), jobs=self.execution.jobs)
-            self._expected[job.config.key] = run_seconds(job.config, placed, job.workload)
-
-    def revise(self, jobs: Sequence[Job], placement: Placement) -> None:
-        """Take the final placement of the runs, and announce it if it is not the expected one."""
-        announced = self._hardware()
-        self._adopt([job for job in jobs if job.config.key in self.configs], placement)
-        if self._left and self._hardware() != announced:
-            self.announce()
-        self._advise()  # only now is the cost of a custom model known
+    def revised(self, jobs: Sequence[Job], execution: Execution) -> "Forecast":
+        """Return the forecast for the inspected jobs, and announce it if it has other hardware than this one."""
+        final = Forecast(jobs, execution)
+        final._advice = self._advice
+        if jobs and final._hardware() != self._hardware():
+            final.announce()
+        final._advise()  # only now is the cost of a custom model known
+        return final
 
     @contextmanager
     def progress_bar(self, *, wanted: bool = True) -> Iterator[None]:
@@ -125,7 +102,7 @@ class Forecast:
     def _redraw(self) -> None:
         if self._bar is not None:
             self._bar.n = self.share_done()
-            self._bar.set_description_str(self._time_left())
+            self._bar.set_description_str(f"about {roughly(self.seconds())} left for {amount(len(self._left), 'run')}")
 
     def say(self, line: str) -> None:
         """Print a line, above the bar if there is one."""
@@ -137,28 +114,26 @@ class Forecast:
         if self._bar is None and not self.execution.quiet:
             self.say(f"{progress} about {roughly(self.seconds())} left")
 
-    def _time_left(self) -> str:
-        return f"about {roughly(self.seconds())} left for {amount(len(self._left), 'run')}"
-
     def share_done(self) -> float:
         """Return the finished share of all runs, including the steps of those that are under way."""
-        return 1 - sum(self._left.values()) / max(len(self._expected), 1)
+        return 1 - sum(self._left.values()) / max(len(self._jobs), 1)
 
     def seconds(self) -> float:
         """Return the expected seconds until all runs are complete."""
-        return total_seconds([self._seconds_left(key) for key in self._left], self.execution.jobs)
+        return total_seconds([self._seconds_left(key) for key in self._left], self.placement.at_once)
 
     def _seconds_left(self, key: str) -> float:
-        factor = self._factors.get(kind_of(self.configs[key]), self._machine_factor)
-        return self._left[key] * self._expected[key] * factor
+        factor = self._factors.get(kind_of(self._jobs[key].config), self._machine_factor)
+        return self._left[key] * self._expected(key) * factor
+
+    def _expected(self, key: str) -> float:
+        """Return the seconds of a whole run, before any measurement."""
+        return self.placement.durations[key] / self._jobs[key].left
 
     def announce(self) -> None:
         """Print the number of runs, the device and the rough total time."""
-        if not self._left:
-            self.say("0 runs to train")
-            return
         line = f"{amount(len(self._left), 'run')} to train on {self._hardware()}"
-        if any(map(estimate.is_predictable, self.configs.values())):
+        if any(estimate.is_predictable(job.config) for job in self._jobs.values()):
             basis = f"at the speed of an {REFERENCE_GPU}" if on_gpu(self.execution) else "a rough estimate"
             self.say(f"{line}: about {roughly(self.seconds())} in total ({basis})")
             self._advise()
@@ -168,7 +143,7 @@ class Forecast:
             self.say(f"device: {self.execution.device}, which is idle and faster (--device cpu keeps the CPU)")
 
     def _hardware(self) -> str:
-        jobs, processes = self.execution.jobs, max(launched(), self.placement.most_processes)
+        jobs, processes = self.placement.at_once, max(launched(), self.placement.most_processes)
         if self.execution.gpus is not None:
             return amount(jobs * processes, "GPU") + (", which share the workers of each run" if processes > 1 else "")
         words = "the GPU" if on_gpu(self.execution) else "the CPU"
@@ -178,8 +153,8 @@ class Forecast:
     def _advise(self) -> None:
         """Say once which GPUs a long job leaves idle, and how to shorten a very long one."""
         notes = []
-        if self._has_long_run or self.seconds() > PATIENCE_SECONDS:
-            notes.append(idle_gpus_note(self.execution, used=self.execution.jobs * self.placement.most_processes))
+        if any(job.is_long for job in self._jobs.values()) or self.seconds() > PATIENCE_SECONDS:
+            notes.append(idle_gpus_note(self.execution, used=self.placement.at_once * self.placement.most_processes))
         if self.seconds() > DAY:
             notes.append("This takes over a day. Cheaper choices: a smaller --preset, fewer --seeds, or more GPUs.")
         for note in notes:
@@ -193,29 +168,20 @@ class Forecast:
             return
         training = pace.step_seconds * pace.steps * (1 + estimate.evaluation_share(config))
         seconds = estimate.setup_seconds(self.execution) + training
-        self._factors[kind_of(config)] = factor = seconds / self._expected[key]
+        self._factors[kind_of(config)] = factor = seconds / self._expected(key)
         if estimate.is_predictable(config):
             self._machine_factor = factor
         self._left[key] = 1 - pace.done / pace.steps
         self._redraw()
-        self._correct(1000 * pace.step_seconds)
+        if pace.done < pace.steps and time.perf_counter() >= self._next_line_at:
+            self._next_line_at = time.perf_counter() + LINE_SECONDS
+            self.say_progress(f"{100 * self.share_done():.1f} % done at {1000 * pace.step_seconds:,.1f} ms per step:")
+            self._advise()
 
     def finished(self, config: RunConfig) -> None:
         """Remove a run from the estimate."""
         self._left.pop(config.key, None)
         self._redraw()
-
-    def _correct(self, step_ms: float) -> None:
-        now, seconds = time.perf_counter(), self.seconds()
-        if self.execution.quiet or seconds <= REPEAT_SECONDS / 2:
-            return
-        if self._announced_end is not None:
-            close = 1 / TOLERANCE <= (self._announced_end - now) / seconds <= TOLERANCE
-            if close or now - self._announced_at < REPEAT_SECONDS:
-                return
-        self._announced_at, self._announced_end = now, now + seconds
-        self.say(f"measured {step_ms:,.{0 if step_ms >= 10 else 1}f} ms per step: {self._time_left()}")
-        self._advise()
 
 
 def announce(name: str, entries: Sequence[Planned], execution: Execution) -> Forecast:
@@ -226,16 +192,18 @@ def announce(name: str, entries: Sequence[Planned], execution: Execution) -> For
     if os.environ.get("RANK", "0") != "0" or not os.environ.get("WORLD_SIZE", "1").isdecimal():
         return Forecast([], execution)  # only rank 0 prints, and a wrong environment is reported when the ranks meet
     try:
+        store, complete, missing = RunStore(execution.results), list[RunConfig](), list[RunConfig]()
         for *_, config in entries:
             config.hold()
-        missing = missing_runs(RunStore(execution.results), entries)
-        if execution.may_choose_gpu and is_compared_with_the_cpu(RunStore(execution.results), entries, missing):
-            execution = replace(execution, may_choose_gpu=False)
-        forecast = Forecast(missing, execution)
+            (complete if store.load(config.record()) else missing).append(config)
+        jobs = jobs_of(missing, execution, complete)
+        # Otherwise the runner decides between the CPU and a GPU, once it has the data.
+        if on_gpu(execution) or all(map(estimate.is_predictable, missing)):
+            execution = with_chosen_gpus(jobs, execution)
+        forecast = Forecast(jobs, execution)
     except ConfigError:
         return Forecast([], execution)
-    complete = len(entries) - len(missing)
-    print(f"{name}: {amount(len(entries), 'run')}, {complete} already complete in {execution.results}", flush=True)
+    forecast.say(f"{name}: {amount(len(entries), 'run')}, {len(complete)} already complete in {execution.results}")
     if missing:
         forecast.announce()
     return forecast

@@ -4,23 +4,20 @@ This module does not import torch. The choices follow from estimates and never f
 processor does not change a run's rounding.
 """
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import TYPE_CHECKING
 
 from aldsgd.engines import ENGINES
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.machine import available_memory
 from experiments.running import estimate
+from experiments.running.arithmetic import Partners
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.interrupted import Layout, checkpointed_epochs, checkpointed_setup
 from experiments.running.options import Execution
-
-if TYPE_CHECKING:
-    from experiments.running.arithmetic import Arithmetic
 
 #: A run is long if plain PyTorch needs this many seconds for it on one core.
 LONG_SECONDS = 120.0
@@ -39,7 +36,7 @@ def _has_custom_data(config: RunConfig) -> bool:
 
 @dataclass(frozen=True)
 class Job:
-    """A run to train: its workload, the share that is left, and the engine and layout of its checkpoint."""
+    """A run to train: its workload, the share that is left, and the engine and layout whose rounding it keeps."""
 
     config: RunConfig
     workload: Workload
@@ -47,21 +44,7 @@ class Job:
     engine: str | None = None
     layout: Layout | None = None
     engine_reason: str = "the engine of its checkpoint"
-
-    @classmethod
-    def from_store(cls, store: RunStore, config: RunConfig) -> "Job":
-        workload, epochs = estimate.tabulated_workload(config), checkpointed_epochs(store, config)
-        if epochs is None:
-            return cls(config, workload)
-        engine, layout = checkpointed_setup(store, config)
-        return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
-
-    def like(self, partner: "Arithmetic | None") -> "Job":
-        """Return the job with the engine and the layout of a run on a CPU with which it will be compared."""
-        if partner is None or partner.gpu or partner.engine not in ENGINES:
-            return self
-        reason = "the engine of the run with which it is compared"
-        return replace(self, engine=partner.engine, layout=partner.layout, engine_reason=reason)
+    is_paired_with_cpu: bool = False
 
     @property
     def plain_seconds(self) -> float:
@@ -101,19 +84,54 @@ class Job:
         return execution.processes * self.workload.process_bytes + self.config.workers * self.workload.worker_bytes
 
 
+def jobs_of(configs: Iterable[RunConfig], execution: Execution, complete: Sequence[RunConfig] = ()) -> list[Job]:
+    """Return a job for each distinct run.
+
+    An interrupted run keeps the engine and the layout of its checkpoint. A new one takes those of the stored run with
+    which it will be compared, which may be one of the ``complete`` runs of the same command.
+    """
+    jobs = [Job(config, estimate.tabulated_workload(config)) for config in {c.key: c for c in configs}.values()]
+    if execution.results is None:
+        return jobs
+    store = RunStore(execution.results)
+    partners = Partners(store, complete)
+
+    def with_stored_setup(job: Job) -> Job:
+        if (epochs := checkpointed_epochs(store, job.config)) is not None:
+            engine, layout = checkpointed_setup(store, job.config)
+            job = replace(job, left=1 - epochs / job.config.epochs, engine=engine, layout=layout)
+        if (partner := partners.of(job.config)) is None or partner.gpu:
+            return job
+        if job.engine is None and partner.engine in ENGINES:
+            reason = "the engine of the run with which it is compared"
+            job = replace(job, engine=partner.engine, layout=partner.layout, engine_reason=reason)
+        return replace(job, is_paired_with_cpu=True)
+
+    return list(map(with_stored_setup, jobs))
+
+
 @dataclass(frozen=True)
 class Placement:
-    """How a command trains its runs.
+    """How a command trains its runs, and how long that takes.
 
     Attributes:
         common: The command's execution, with the number of runs that are trained at once.
         by_key: The execution of each run, with its engine, processes and threads.
-        seconds: The expected time of all runs.
+        durations: The expected seconds of what is left of each run.
     """
 
     common: Execution
     by_key: Mapping[str, Execution]
-    seconds: float = 0.0
+    durations: Mapping[str, float] = field(default_factory=dict)
+
+    @property
+    def at_once(self) -> int:
+        return max(1, min(self.common.jobs, len(self.by_key)))
+
+    def seconds(self, keys: Iterable[str] | None = None) -> float:
+        """Return the expected time of some runs, or of all."""
+        durations = [self.durations[key] for key in (self.durations if keys is None else keys)]
+        return estimate.total_seconds(durations, self.at_once)
 
     @property
     def is_parallel(self) -> bool:
@@ -194,8 +212,9 @@ def place(jobs: Sequence[Job], execution: Execution) -> Placement:
     keys = [job.config.key for job in jobs]
 
     def placement(common: Execution, each: list[Execution]) -> Placement:
-        seconds = estimate.total_seconds(list(map(Job.seconds, jobs, each)), common.jobs)
-        return Placement(common, dict(zip(keys, each, strict=True)), seconds)
+        at_once = min(common.jobs, len(jobs))
+        durations = [job.seconds(replace(own, jobs=at_once)) for job, own in zip(jobs, each, strict=True)]
+        return Placement(common, dict(zip(keys, each, strict=True)), dict(zip(keys, durations, strict=True)))
 
     if execution.gpus is not None:
         return placement(*_with_gpus(jobs, execution))
@@ -211,7 +230,7 @@ def place(jobs: Sequence[Job], execution: Execution) -> Placement:
         return begun if begun.processes == 1 or job.memory(begun) <= memory / at_once else None
 
     as_given = placement(execution, [kept(job, execution, 1) or with_engine(job, execution) for job in jobs])
-    if any(_has_custom_data(job.config) for job in jobs) or as_given.seconds < 3 * START_SECONDS:
+    if any(_has_custom_data(job.config) for job in jobs) or as_given.seconds() < 3 * START_SECONDS:
         return as_given
 
     fitting = int(memory // max(job.memory(execution) for job in jobs))
@@ -224,5 +243,5 @@ def place(jobs: Sequence[Job], execution: Execution) -> Placement:
             each = [kept(job, common, at_once) or fastest_way(job) for job in jobs]
             candidates.append(placement(common, each))
     # Runs side by side never wait for each other, so they are preferred unless spreading is clearly faster.
-    fastest = min(candidate.seconds for candidate in candidates)
-    return next(candidate for candidate in candidates if candidate.seconds <= WORTHWHILE * fastest)
+    fastest = min(candidate.seconds() for candidate in candidates)
+    return next(candidate for candidate in candidates if candidate.seconds() <= WORTHWHILE * fastest)

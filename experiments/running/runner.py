@@ -13,7 +13,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from textwrap import shorten
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
@@ -42,10 +42,9 @@ from experiments.running.dispatch import (
 from experiments.running.download_hint import print_download_hint
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import lacks_state, start_from_kept_states
-from experiments.running.forecast import Forecast, announce
+from experiments.running.forecast import LINE_SECONDS, Forecast, announce
 from experiments.running.gpus import check_gpus, release_unused_gpus
 from experiments.running.options import Execution, launched
-from experiments.running.placement import place
 from experiments.running.side_by_side import train_in_pool
 from experiments.running.versions.present import present
 from experiments.running.versions.run_inputs import agree_on_source, hold_inputs
@@ -92,10 +91,7 @@ def train_missing(
         entries = selected
         attempt.record_exit_code(2)  # a job that leaves runs out has not succeeded
         forecast = announce(name, entries, execution)
-    chosen = forecast.execution
-    execution = replace(
-        execution, device=chosen.device, gpu_names=chosen.gpu_names, may_choose_gpu=chosen.may_choose_gpu
-    )
+    execution = forecast.execution
 
     def lacking() -> str:
         for each in listed:
@@ -157,8 +153,8 @@ def train_missing(
             if (faster := with_chosen_gpus(jobs, execution)) != execution:
                 execution, world.device = faster, faster.device
                 prepare_process(execution, world)
-            placement = place(jobs, execution)
-            forecast.revise(jobs, placement)
+            forecast = forecast.revised(jobs, execution)
+            placement = forecast.placement
             release_unused_gpus(execution, used=placement.common.jobs * placement.most_processes)
             if (isolate or unedited or execution.gpus or placement.common.jobs > 1) and world.size == 1:
                 with source.replaced(unedited or {}):
@@ -210,14 +206,15 @@ def train_in_turn(
     """Train ``entries`` one after another. ``skip_busy``: come back later to a run that another command is training."""
     world, placement, elsewhere = session.world, forecast.placement, []
     shown = world.rank == 0 and not placement.common.quiet and sys.stderr.isatty()
-    apart = 60.0 if len(entries) > 1 else 0.0  # of many runs a line each tells enough
+    apart = LINE_SECONDS if len(entries) > 1 else 0.0  # of many runs a line each tells enough
     with forecast.progress_bar(wanted=len(entries) > 1):
         for i, entry in enumerate(entries, 1):
             forecast.say(f"[{i}/{len(entries)}] {named(entry)}")
             config = entry[2]
+            display: dict[str, Any] = {"bars": shown, "apart": apart, "say": forecast.say}
+            if len(entries) > 1 or not shown:  # the bar of a single run has the time left
+                display["on_pace"] = partial(forecast.measured, config)
             try:
-                on_pace = partial(forecast.measured, config)
-                display = {"bars": shown, "apart": apart, "on_pace": on_pace, "say": forecast.say}
                 train_as_placed(store, config, placement.of(config), world=world, started=session.started, **display)
             except Busy:
                 if not skip_busy:

@@ -32,13 +32,10 @@ from experiments.running.dispatch import (
     stop_requests,
     train_as_placed,
 )
-from experiments.running.forecast import Forecast, Pace
+from experiments.running.forecast import LINE_SECONDS, Forecast, Pace
 from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
-
-#: Without a terminal, the progress is printed at this interval.
-LINE_SECONDS = 60.0
 
 
 def train_in_pool(entries: list[Planned], forecast: Forecast, *, started: float | None) -> None:
@@ -77,19 +74,14 @@ def _pooled(entries: list[Planned], forecast: Forecast, started: float | None) -
     tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
     stop: Stopped | TimeUp | None = None
     refusals: Counter[str] = Counter()
-    printed_at = time.monotonic()
 
     def on_note(task: tuple, note: Pace | Warning | str) -> None:
-        nonlocal printed_at
         if isinstance(note, Warning):
             warnings.warn(note, stacklevel=1)
         elif isinstance(note, str):
             forecast.say(f"{named(task)}: {note}")
         else:
             forecast.measured(task[2], note)
-            if time.monotonic() - printed_at >= LINE_SECONDS:
-                printed_at = time.monotonic()
-                forecast.say_progress(f"{100 * forecast.share_done():.1f} % done,")
 
     with stop_requests(execution) as request:
 

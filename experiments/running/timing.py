@@ -20,7 +20,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.default_device import with_chosen_gpus
 from experiments.running.gpus import check_gpus, first_device
 from experiments.running.options import Execution
-from experiments.running.placement import Job, place
+from experiments.running.placement import Job, Placement, place
 from experiments.running.samples import samples_of
 
 #: The timed steps and the timed evaluation are each planned to take this long, within these limits.
@@ -31,11 +31,10 @@ MIN_TEST_SAMPLES, MAX_TEST_SAMPLES = 32, 2000
 SPLIT_FIELDS = ("split", "dirichlet_alpha", "min_shard")
 
 
-def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, str, dict[tuple, float]]:
+def measure_placement(jobs: Sequence[Job], execution: Execution) -> tuple[Placement, str]:
     """Time one run of each kind on the device that the command would take.
 
-    Returns the execution with that device, the name of its GPU, and the measured time divided by the expected time for
-    each kind of run.
+    Returns the placement on that device with the measured durations, and the name of its GPU.
     """
     check_gpus(execution)
     execution = with_chosen_gpus(jobs, execution)
@@ -56,7 +55,9 @@ def measure_factors(jobs: Sequence[Job], execution: Execution) -> tuple[Executio
         except torch.OutOfMemoryError:
             raise ConfigError(f"{config.model} does not fit into the free memory of {gpu}") from None
         factors[kind] = seconds / estimate.run_seconds(config, alone, job.workload)
-    return execution, gpu, factors
+    kinds = {job.config.key: estimate.kind_of(job.config) for job in jobs}
+    durations = {key: seconds * factors[kinds[key]] for key, seconds in placement.durations.items()}
+    return replace(placement, durations=durations), gpu
 
 
 def _time_run(config: RunConfig, execution: Execution, engine: str) -> float:

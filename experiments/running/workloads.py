@@ -10,18 +10,16 @@ from torch import Tensor, nn
 
 from aldsgd.engines.choice import OPERATIONS_PER_SECOND, choose
 from aldsgd.network.world import World
-from aldsgd.records.store import RunStore
 from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import batch_of
 from aldsgd.workers.engines import situation_of_model
 from aldsgd.workers.evaluation import STATISTICS_BATCH
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
-from experiments.running.arithmetic import Partners
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import PARAMETER_COPIES, Workload
 from experiments.running.options import Execution
-from experiments.running.placement import Job, place
+from experiments.running.placement import Job, jobs_of, place
 from experiments.running.samples import dataset, samples_key, samples_of
 
 #: The memory of Python with torch loaded.
@@ -31,16 +29,10 @@ TORCH_BYTES = 0.8e9
 def inspect_runs(
     configs: Sequence[RunConfig], execution: Execution, world: World, complete: Sequence[RunConfig] = ()
 ) -> list[Job]:
-    """Return the jobs for these runs, the same in every process.
-
-    A new run takes the engine of the stored run with which it will be compared. ``complete`` are those of the command.
-    """
-    store = RunStore(execution.results)
-    jobs = [Job.from_store(store, config) for config in configs]
+    """Return the jobs for these runs, the same in every process. ``complete`` are the command's other runs."""
+    jobs = jobs_of(configs, execution, complete)
     if execution.device != "cpu":  # the size of a model decides whether it is spread over several GPUs
         return _with_measured_workloads(jobs, configs, execution) if len(execution.gpu_names) > 1 else jobs
-    partners = Partners(store, complete)
-    jobs = [job if job.engine else job.like(partners.of(job.config)) for job in jobs]
     engines = world.everyone([job.engine for job in jobs])[0]  # only rank 0 needs to see the checkpoints
     jobs = [replace(job, engine=engine) for job, engine in zip(jobs, engines, strict=True)]
     needs_memory = execution.all_cores and place(jobs, execution).is_parallel

@@ -24,7 +24,6 @@ from experiments.all import labelled, plan_studies
 from experiments.report.study_table import learning_rate, study_runs
 from experiments.report.tables.searches import chosen
 from experiments.running.configuration import RunConfig
-from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
 from experiments.searches.own_rates import FINALISTS
@@ -80,7 +79,7 @@ def smoke(tmp_path_factory):
         warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
         warnings.filterwarnings("ignore", "no model (arrived|was exchanged)")
         patch.setattr(provenance, "_state_of_loaded_code", state_of_checkout)
-        for _, _, config in missing_runs(store, labelled(entries)):
+        for _, _, config in labelled(entries):
             train_run(store, config, execution)
     for name, runs in entries.items():
         conditions = {trial.label: trial.comparison for trial in study_named(name).trials_of_seed("smoke", 0)}

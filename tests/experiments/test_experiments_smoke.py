@@ -30,7 +30,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.forecast import Forecast
 from experiments.running.one_run import check
 from experiments.running.options import Execution
-from experiments.running.placement import Placement
+from experiments.running.placement import Placement, jobs_of
 from experiments.running.side_by_side import train_in_pool, work
 from experiments.settings import CPU
 from experiments.shared.scales import EVERY
@@ -137,7 +137,7 @@ def test_a_failing_run_is_reported_and_the_others_go_on(tmp_path):
     how = execution(tmp_path)
     tasks = [("bad", 0, good.but(graph="no such graph")), ("good", 0, good)]
     with pytest.raises(ConfigError, match=r"1 of 2 runs failed; first bad, seed 0 \(ConfigError: unknown graph"):
-        train_in_pool(tasks, Forecast(tasks, how), started=None)
+        train_in_pool(tasks, Forecast(jobs_of([task[2] for task in tasks], how), how), started=None)
     assert RunStore(tmp_path).load(good.record()) is not None
 
 

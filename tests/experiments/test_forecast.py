@@ -13,6 +13,7 @@ from experiments.running import forecast as forecasting
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.forecast import Forecast, Pace, Stopwatch
 from experiments.running.options import Execution
+from experiments.running.placement import jobs_of
 from experiments.settings import MID, PAPER, SMOKE
 from tests.helpers.calling import call
 
@@ -37,8 +38,8 @@ def printed_before_torch(*words):
     return subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
 
 
-def planned(config, seeds=1):
-    return [("run", seed, config.but(seed=seed)) for seed in range(seeds)]
+def forecast_of(config, how, seeds=1):
+    return Forecast(jobs_of([config.but(seed=seed) for seed in range(seeds)], how), how)
 
 
 @pytest.fixture
@@ -82,16 +83,17 @@ def test_durations_have_two_digits():
     assert shown == ["1 s", "12 min", "5.5 hours", "31,000 hours (1,300 days)"]
 
 
-def test_a_measurement_corrects_the_total_and_is_repeated_only_if_it_changes(how, clock, capsys):
-    runs = planned(MID.but(eval_every=20, also=(), test_images=10), seeds=4)
-    forecast, config, steps = Forecast(runs, how), runs[0][2], 20 * 391
+def test_a_measurement_corrects_the_total_and_is_printed_once_a_minute(how, clock, capsys):
+    config, steps = MID.but(eval_every=20, also=(), test_images=10), 20 * 391
+    forecast = forecast_of(config, how, seeds=4)
     forecast.announce()
     assert "4 runs to train on the CPU: about 44 min" in capsys.readouterr().out
     forecast.measured(config, Pace(0.5, 0, steps))
-    assert capsys.readouterr().out == "measured 500 ms per step: about 4.3 hours left for 4 runs\n"
-    clock[0] += 500
+    assert capsys.readouterr().out == "0.0 % done at 500.0 ms per step: about 4.3 hours left\n"
+    clock[0] += 50
     forecast.measured(config, Pace(0.52, 1000, steps))
     assert capsys.readouterr().out == ""
+    clock[0] += 50
     forecast.measured(config, Pace(5.0, 1000, steps))
     said = capsys.readouterr().out
     assert "about 42 hours left" in said and "Cheaper choices" in said
@@ -100,17 +102,17 @@ def test_a_measurement_corrects_the_total_and_is_repeated_only_if_it_changes(how
 
 
 def test_checkpoints_and_jobs_shorten_the_estimate(how, monkeypatch):
-    runs = planned(MID, seeds=2)
-    whole = Forecast(runs, how).seconds()
+    whole = forecast_of(MID, how, seeds=2).seconds()
     monkeypatch.setattr("experiments.running.estimate.cores", lambda: 8)
-    assert Forecast(runs, Execution(results=how.results, jobs=8, engine="loop")).seconds() == pytest.approx(whole / 2)
-    stem = RunStore(how.results).stem(runs[0][2].record())
+    side_by_side = Execution(results=how.results, jobs=8, engine="loop")
+    assert forecast_of(MID, side_by_side, seeds=2).seconds() == pytest.approx(whole / 2)
+    stem = RunStore(how.results).stem(MID.record())
     Path(how.results, "checkpoints", stem, "epoch-000010-step-000003").mkdir(parents=True)
-    assert Forecast(runs, how).seconds() == pytest.approx(0.75 * whole)
+    assert forecast_of(MID, how, seeds=2).seconds() == pytest.approx(0.75 * whole)
 
 
 def test_no_time_is_invented_for_an_unknown_model(how, capsys):
-    Forecast(planned(SMOKE.but(model="torch.nn:Identity")), how).announce()
+    forecast_of(SMOKE.but(model="torch.nn:Identity"), how).announce()
     assert capsys.readouterr().out.endswith("the time will be estimated once some steps have been timed\n")
 
 
@@ -134,6 +136,5 @@ def test_a_short_run_reports_its_speed_after_its_last_step(clock):
 @pytest.mark.long
 def test_a_script_prints_the_speed_that_it_measures(tmp_path, monkeypatch):
     monkeypatch.setattr(forecasting, "MEASURE_SECONDS", 0.0)
-    monkeypatch.setattr(forecasting, "REPEAT_SECONDS", 0.0)
     ended = call(run, "--epochs", "1", "--model", "logistic", "--results", tmp_path)
     assert ended.code == 0 and " ms per step: about " in ended.out

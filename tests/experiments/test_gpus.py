@@ -29,7 +29,7 @@ from experiments.running.forecast import Forecast
 from experiments.running.gpu_schedule import GpuSchedule
 from experiments.running.gpus import check_gpus
 from experiments.running.options import Execution
-from experiments.running.placement import Job, place
+from experiments.running.placement import Job, jobs_of, place
 from experiments.settings import CPU, PAPER, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import pretended
@@ -161,7 +161,7 @@ def test_a_run_is_spread_only_if_that_is_faster_or_it_needs_the_memory(
 @given(st.lists(st.sampled_from([SMOKE, PAPER, WRN, WRN.but(precision="tf32")]), min_size=1, max_size=9))
 def test_more_gpus_are_never_slower(configs):
     with patch("experiments.running.gpus.free_gpu_memory", lambda _: [80e9] * 9):
-        seconds = [placed(configs, gpus).seconds for gpus in range(1, 10)]
+        seconds = [placed(configs, gpus).seconds() for gpus in range(1, 10)]
     assert seconds == sorted(seconds, reverse=True)
 
 
@@ -335,7 +335,8 @@ def test_impossible_requests_are_rejected(monkeypatch, tmp_path, options, variab
 def test_a_long_job_mentions_idle_gpus(monkeypatch, tmp_path, capsys, config, options, gpus, variables, expected):
     install_gpus(monkeypatch, tmp_path, gpus)
     set_variables(monkeypatch, variables)
-    Forecast([("run", 0, config)], Execution(results=str(tmp_path), **options)).announce()
+    how = Execution(results=str(tmp_path), **options)
+    Forecast(jobs_of([config], how), with_chosen_gpus([], how)).announce()
     lines = capsys.readouterr().out.splitlines()
     notes = [line for line in lines if line.startswith("note:")]
     assert notes == (lines[1:2] if expected else []) and all(word in notes[0] for word in expected)

@@ -5,6 +5,7 @@ import os
 import signal
 import time
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 
 import psutil
@@ -17,7 +18,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.dispatch import train_as_placed
 from experiments.running.forecast import Forecast
 from experiments.running.options import Execution
-from experiments.running.placement import Placement
+from experiments.running.placement import jobs_of
 from experiments.running.side_by_side import train_in_pool
 from tests.helpers import warm
 
@@ -57,8 +58,8 @@ def test_a_spread_run_saves_the_models_of_all_workers(tmp_path):
 def test_a_run_in_a_pool_can_be_spread_too(tmp_path):
     common = Execution(results=str(tmp_path), jobs=2)
     runs = [("run", 0, CONFIG)]
-    forecast = Forecast(runs, common)
-    forecast.placement = Placement(common, {CONFIG.key: Execution(processes=2, threads=1)})
+    forecast = Forecast(jobs_of([CONFIG], common), common)
+    forecast.placement = replace(forecast.placement, by_key={CONFIG.key: Execution(processes=2, threads=1)})
     train_in_pool(runs, forecast, started=None)
     assert outcome(tmp_path)[0] == 2
 

@@ -15,9 +15,10 @@ from experiments import main_result, paper_grid, quickstart
 from experiments.report.missing import require_log
 from experiments.report.named import table
 from experiments.running import estimate, timing
-from experiments.running.cost import ONE_GPU, describe_cost, format_costs, jobs_of
+from experiments.running.cost import ONE_GPU, describe_cost, format_costs
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.options import Execution
+from experiments.running.placement import jobs_of
 from experiments.settings import CPU, MID, PAPER, SMOKE
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
@@ -168,9 +169,9 @@ def test_measured_times_replace_the_estimate_for_each_precision(slow_machine, tm
     config = MID.but(model="logistic", split="dirichlet", dirichlet_alpha=0.1, min_shard=500)
     execution = Execution(threads=1, data=str(tmp_path / "absent"))
     configs = [config, config.but(seed=1), config.but(precision="float64")]
-    *_, factors = timing.measure_factors(jobs_of(configs, execution), execution)
+    placement, _ = timing.measure_placement(jobs_of(configs, execution), execution)
     seconds = 0.3 + 20 * 391 * 0.5 + 9 * (19 * 2000 + 3 * 10_000) * 0.001
-    assert [factor * run_seconds(config, execution) for factor in factors.values()] == pytest.approx([seconds] * 2)
+    assert list(placement.durations.values()) == pytest.approx([seconds] * 3)
     printed = capsys.readouterr().out
     assert printed.count("500.0 ms per step") == 2 and "logistic (cifar10, float64) on 1 CPU core" in printed
 

@@ -4,8 +4,9 @@ from pathlib import Path
 
 from aldsgd.tables.cells import Cell, Table
 from experiments.running.configuration import RunConfig
-from experiments.running.cost import ONE_GPU, by_dataset, cost_on, jobs_of
+from experiments.running.cost import ONE_GPU, by_dataset, describe_device
 from experiments.running.estimate import HOUR, rounded
+from experiments.running.placement import jobs_of, place
 from experiments.study.catalogue import paper_studies
 from experiments.study.lookup import find_runs
 
@@ -21,7 +22,7 @@ def rerun_cost_table(root: Path) -> Table:
     every = [job.config for job in jobs]
     parts["all six, CIFAR-10, seed 0"] = [each for each in every if each.dataset == "cifar10" and each.seed == 0]
     parts["all six"] = every
-    cost = cost_on(jobs, ONE_GPU)
+    cost = place(jobs, ONE_GPU)
     recorded = {config.key for config, run in zip(every, find_runs(every, [root]), strict=True) if run}
     rows = []
     for name, configs in parts.items():
@@ -35,5 +36,5 @@ def rerun_cost_table(root: Path) -> Table:
                 "hours for all runs": Cell(cost.seconds(keys) / HOUR, rounded),
             }
         )
-    caption = f"The runs of preset paper, and their estimated hours on {cost.device}. The scripts share runs."
+    caption = f"The runs of preset paper, and their estimated hours on {describe_device(cost)}. The scripts share runs."
     return Table.of(caption, rows)
