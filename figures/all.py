@@ -28,7 +28,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
-from experiments.report.worker_logs import unlisted_runs
+from experiments.report.selections import logs_outside_experiments, unlisted_runs
 from experiments.running.command import plain_warnings
 from experiments.study.catalogue import folder_for, load_log, recorded_studies, refresh_logs, study_named
 from experiments.study.definition import Study
@@ -36,7 +36,7 @@ from experiments.study.lookup import loading_once
 from figures.catalogue import draw_study
 from figures.common import Draw
 from figures.options import parser
-from figures.worker_curves import draw_logs, logs_outside_experiments
+from figures.worker_curves import draw_workers
 
 #: Learning-rate searches are drawn only on request, since their tables say what they chose.
 SEARCHES = tuple(name for name, entry in registry().items() if entry.module.startswith("experiments.searches."))
@@ -140,14 +140,14 @@ def draw(
 
         return write_page(results, Path(out), width)
     # The project's own folder is left to its committed figures.
-    logs = [] if only or paper or is_bundled(results) else logs_outside_experiments(results)
+    logs = {} if only or paper or is_bundled(results) else logs_outside_experiments(results)
     try:
         functions = wanted_figures(results, only, paper=paper)
     except NoExperiments:
         if not logs:
             raise
         functions = []
-    written, missing = draw_logs(logs, Path(out, "runs"), width), []
+    written, missing = draw_workers(logs.values(), Path(out, "runs"), width), []
     for outcome in run_all([partial(_draw_if_recorded, function, results, out, width) for function in functions]):
         if isinstance(outcome, MissingRuns):
             missing.append(outcome)

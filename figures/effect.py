@@ -12,6 +12,7 @@ from matplotlib.figure import Figure
 from aldsgd.logs import over_seeds
 from aldsgd.plots import palette, style
 from aldsgd.plots.curves import plot_curves
+from aldsgd.plots.panels import mark_diverged
 from aldsgd.tables.curves import Quantity, one_row_per_run
 from aldsgd.tables.paired import differences
 from experiments.report.effect import describe_sweep
@@ -136,9 +137,7 @@ def _plot_curves(runs: pd.DataFrame, quantity: Quantity) -> Figure:
             axes.set_xticks(ticks["x"], map(style.verbatim, ticks["tick"]))
             axes.set_xticks([], minor=True)
         axes.set_xlabel(", ".join(map(_axis_name, runs["values"].iloc[0])))
-        for x in own.loc[own["diverged"], "x"].unique():
-            place = {"transform": axes.get_xaxis_transform(), "ha": "center", "va": "bottom", "rotation": 90}
-            axes.text(x, 0.03, "diverged", color=style.ALERT, fontsize=style.small(), **place)
+        mark_diverged(axes, own.loc[own["diverged"], "x"].unique())
     return figure
 
 

@@ -8,17 +8,16 @@ from matplotlib.figure import Figure
 
 from aldsgd.logs import last_epoch
 from aldsgd.plots import style
-from aldsgd.records.labels import describe_field
+from aldsgd.records.labels import numbered
 from aldsgd.records.listings import all_lists, shown
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.tables.curves import Quantity
 from aldsgd.tables.headings import shown_label
-from experiments.report.selections import baseline_first, distinct, log_of, rows_of
+from experiments.report.selections import log_of, other_differences, rows_of
 from experiments.report.study_table import study_runs
 from experiments.running.record import graph_of
-from experiments.study.fields import own_fields
 from experiments.study.log import listed_log
 from experiments.study.lookup import list_entries
 
@@ -43,24 +42,18 @@ def conditions(root: Path, experiment: str) -> dict[str, pd.DataFrame]:
     """Return the full log of each condition of an experiment. One without a name is called after its settings."""
     checked_choice("experiment", experiment, known := experiments(root))
     if experiment == OWN:
-        log = log_of(distinct(baseline_first(rows_of(run for run in RunStore(root).runs() if run.key in known[OWN]))))
+        log = log_of(rows_of(run for run in RunStore(root).runs() if run.key in known[OWN]))
     else:
         log = listed_log(root, experiment)
     groups = [runs for _, runs in study_runs(log).groupby("condition")]
     configs = [
         max((run.config for run in runs["run"]), key=lambda config: bool(config.get("graph"))) for runs in groups
     ]
-    fields = {name: None for config in configs for name in config}
-    of_methods = {"seed"}.union(*map(own_fields, configs))
-    differing = [
-        name for name in fields if name not in of_methods and len({str(each.get(name)) for each in configs}) > 1
-    ]
-    found: dict[str, pd.DataFrame] = {}
-    for number, (runs, config) in enumerate(zip(groups, configs, strict=True), 1):
-        settings = ", ".join(describe_field(config, name) for name in differing if name in config)
-        name = runs["comparison"].iloc[0] or settings or "all runs"
-        found[f"{name} ({number})" if name in found else name] = log[log["position"].isin(runs["position"])]
-    return found
+    settings = other_differences([""] * len(groups), configs)
+    names = [runs["comparison"].iloc[0] or text or "all runs" for runs, text in zip(groups, settings, strict=True)]
+    return {
+        name: log[log["position"].isin(runs["position"])] for name, runs in zip(numbered(names), groups, strict=True)
+    }
 
 
 def plot_on_graphs(log: pd.DataFrame) -> Figure:

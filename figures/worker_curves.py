@@ -1,8 +1,9 @@
-"""Every worker's training loss, test curve and final result, for any logs. ``figures.all`` and ``compare`` draw it."""
+"""Every worker's training loss, test curve and final result. ``figures.all``, the page and ``compare`` draw it."""
 
-from collections.abc import Collection, Sequence
-from itertools import product
+from collections.abc import Iterable
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
 from matplotlib.axes import Axes
@@ -10,122 +11,76 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
-from aldsgd.plots import palette, style
-from aldsgd.plots.curves import plot_curves
+from aldsgd.plots import style
 from aldsgd.plots.palette import MARKERS, SPARE
-from aldsgd.plots.widths import PAGE_WIDTH
-from experiments.report.external_logs import external_logs
-from experiments.report.selections import baseline_first, distinct, rows_of
-from experiments.report.worker_logs import (
-    WorkerLog,
-    describe_logs,
-    log_of_runs,
-    unfinished_logs,
-    unlisted_runs,
-    with_changed_options,
-)
+from aldsgd.tables.curves import Quantity, one_row_per_run
+from experiments.report.comparison import marked_names
+from experiments.report.conditions import describe_each_setting
 
 #: With more workers than this, all are drawn alike and there is no legend.
 MOST_LOOKS = 16
 
 
-def look_of_worker(worker: int, workers: int) -> dict:
+def _look(worker: int, workers: int) -> dict[str, Any]:
     if workers > MOST_LOOKS:
         return {"color": "0.4", "marker": ".", "markersize": 3}
     return {"color": SPARE[worker % len(SPARE)], "marker": MARKERS[worker % len(MARKERS)], "markersize": 4.5}
 
 
-def plot_rows(axes: Axes, log: WorkerLog, rows: pd.DataFrame, *, x: str, quantity: str, workers: int) -> pd.DataFrame:
+def _draw_panel(axes: Axes, rows: pd.DataFrame, quantity: Quantity, x: str, workers: int) -> pd.DataFrame:
     """Draw each worker's mean over the seeds against the column ``x``, and return the source data."""
-    for worker, own in rows.groupby("worker"):
-        mean = own.groupby(x)["value"].agg(lambda values: values.mean(skipna=False))
-        spacing = max(1, len(mean) // 3)
-        first = worker % 8 * spacing // 8
-        axes.plot(mean.index, mean, linewidth=0.6, markevery=(first, spacing), **look_of_worker(worker, workers))
-    if rows["value"].isna().all():
-        axes.text(
-            0.5,
-            0.5,
-            "diverged" if log.mark == "diverged" else "no values",
-            transform=axes.transAxes,
-            ha="center",
-            color="0.35",
-        )
-    axes.set(xlabel=x, ylabel=style.verbatim(quantity))
-    axes.xaxis.set_major_locator(
-        MaxNLocator(4 if x == "epoch" else 8, integer=True, min_n_ticks=1, steps=[1, 2, 5, 10])
+    values = rows[["method", "dataset", "graphs", "seed", "epoch", "worker"]].assign(
+        quantity=quantity.label, value=quantity.scale * rows[quantity.of_workers].mask(rows["diverged"])
     )
-    described = rows[["seed", "epoch", "worker", "value"]].dropna(subset="value")
-    names = {"quantity": quantity, "method": log.label, "dataset": log.dataset, "graphs": log.graphs}
-    return described.assign(panel=style.panel_letter(axes), **names)
+    for worker, own in values.groupby("worker"):
+        mean = own.groupby(x)["value"].mean(skipna=False)
+        spacing = max(1, len(mean) // 3)
+        axes.plot(mean, linewidth=0.6, markevery=(worker % 8 * spacing // 8, spacing), **_look(worker, workers))
+    if values["value"].isna().all():
+        text = "diverged" if rows["diverged"].any() else "no values"
+        axes.text(0.5, 0.5, text, transform=axes.transAxes, ha="center", color="0.35")
+    axes.set(xlabel=x, ylabel=style.verbatim(quantity.label))
+    ticks = MaxNLocator(4 if x == "epoch" else 8, integer=True, min_n_ticks=1, steps=[1, 2, 5, 10])
+    axes.xaxis.set_major_locator(ticks)
+    return values.dropna(subset="value").assign(panel=style.panel_letter(axes))
 
 
-def plot_logs(logs: Sequence[WorkerLog]) -> Figure:
-    """Draw one column of panels per log, or one row for a single log."""
-    count = 2 if logs[0].quantity == "training loss" else 3
-    if len(logs) == 1:
-        figure, by_log = style.grid(1, count, 2.8, 1.7)
+def plot_workers(log: pd.DataFrame, metric: str | None = None) -> Figure:
+    """Draw one column of panels for each method of a full log, or one row for a single method."""
+    log = log.assign(method=marked_names(log))
+    runs, methods = one_row_per_run(log), log.groupby("method", sort=False)
+    quantity, loss = (Quantity.of(runs["run"], name) for name in (metric, "train_loss"))
+    count, workers = 2 if quantity == loss else 3, 1 + int(log["worker"].max())
+    if len(methods) == 1:
+        figure, columns = style.grid(1, count, 2.8, 1.7)
     else:
-        figure, panels = style.grid(count, len(logs), 2.0 * count, 1.8, across=len(logs), sharey="row")
-        by_log = panels.T
-    workers = 1 + max(int(log.rows["worker"].max()) for log in logs)
+        figure, panels = style.grid(count, len(methods), 2.0 * count, 1.8, across=len(methods), sharey="row")
+        columns = panels.T
     drawn = []
-    for column, log in zip(by_log, logs, strict=True):
-        loss, curve, final = column[[0, -2, -1]]
-        losses, curves = log.rows.assign(value=log.rows["train_loss"]), log.rows[log.rows["epoch"] <= log.curve_end]
-        if loss is not curve:
-            loss.sharex(curve)
-            drawn.append(plot_rows(loss, log, losses, x="epoch", quantity="training loss", workers=workers))
-        drawn.append(plot_rows(curve, log, curves, x="epoch", quantity=log.quantity, workers=workers))
-        drawn.append(plot_rows(final, log, log.final, x="worker", quantity=log.quantity, workers=workers))
-        loss.set_title(style.verbatim(log.label))
-        final.set(title=f"Epoch {log.last_epoch}", xlim=(-0.6, workers - 0.4))
+    for column, (method, own) in zip(columns, methods, strict=True):
+        drawn.append(_draw_panel(column[0], own, loss, "epoch", workers))
+        if quantity != loss:
+            column[0].sharex(column[1])
+            drawn.append(_draw_panel(column[1], own[own["on_curve"]], quantity, "epoch", workers))
+        last = own["epoch"].max()
+        drawn.append(_draw_panel(column[-1], own[own["epoch"] == last], quantity, "worker", workers))
+        column[0].set_title(style.verbatim(str(method)))
+        column[-1].set(title=f"Epoch {last}", xlim=(-0.6, workers - 0.4))
     if workers <= MOST_LOOKS:
-        handles = [
-            Line2D([], [], linewidth=0.6, label=f"worker {i}", **look_of_worker(i, workers)) for i in range(workers)
-        ]
+        handles = [Line2D([], [], linewidth=0.6, label=f"worker {i}", **_look(i, workers)) for i in range(workers)]
         style.key(figure, handles, columns=8)
     style.letter_panels(figure)
-    averaged = " Values are means over the seeds." if any(log.rows["seed"].nunique() > 1 for log in logs) else ""
-    shown = "training loss and " * (count == 3) + logs[0].quantity
+    shown = "training loss and " * (quantity != loss) + quantity.label
     subject = f"Each worker's {shown} against epochs, and its result at the last epoch."
-    return style.describe(figure, pd.concat(drawn), subject + averaged, describe_logs(logs))
+    averaged = "Values are means over the seeds." * (len(runs) > len(methods))
+    return style.describe(figure, pd.concat(drawn), subject, averaged, describe_each_setting(runs))
 
 
-def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = PAGE_WIDTH) -> list[Path]:
-    """Draw the logs and return the files written. Those that do not fit continue in STEM_2, STEM_3 and so on."""
-    by_quantity: dict[str, list[WorkerLog]] = {}
-    for log in logs:
-        if len(log.rows):
-            by_quantity.setdefault(log.quantity, []).append(log)
-    written = []
+def draw_workers(logs: Iterable[pd.DataFrame], stem: Path, width: float, metric: str | None = None) -> list[Path]:
+    """Draw the logs and return the files written. Methods that do not fit continue in STEM_2, STEM_3 and so on."""
     with style.sheet(width):
         size = 2 if style.narrow() else 4
-        pages = [alike[start : start + size] for alike in by_quantity.values() for start in range(0, len(alike), size)]
-        for number, page in enumerate(pages, start=1):
-            written += style.save(plot_logs(page), stem if number == 1 else Path(f"{stem}_{number}"))
-    return written
-
-
-def draw_overlay(logs: Sequence[WorkerLog], stem: Path, width: float = PAGE_WIDTH) -> list[Path]:
-    """Draw the worst and the mean worker of all logs on the same axes, and return the files written."""
-    parts = []
-    for worker, log in product(("worst", "mean"), logs):
-        rows = log.until(min(log.last_epoch, log.curve_end)).rows.fillna({"seed": 0})
-        reduction = "mean" if worker == "mean" else "min" if log.metric.higher_is_better else "max"
-        own = rows.groupby(["seed", "epoch"], as_index=False)["value"].agg(reduction, skipna=False)
-        parts.append(own.assign(title=f"{worker} worker", worker=worker, method=log.label, x=own["epoch"]))
-    values = pd.concat(parts).assign(quantity=logs[0].quantity, diverged=False)  # a label says that already
-    with style.sheet(width):
-        subject = f"The {logs[0].quantity} against epochs."
-        figure = plot_curves(values, palette.looks(values), subject, describe_logs(logs), is_shared=True)
-        for axes in figure.axes:
-            style.epoch_axis(axes)
-        return style.save(figure, stem)
-
-
-def logs_outside_experiments(folder: Path, shown: Collection[str] = ()) -> list[WorkerLog]:
-    """Return what a folder holds beside the complete runs of its experiments and those with the keys ``shown``."""
-    runs = [run for run in unlisted_runs(folder) if run.key not in shown]
-    rows = distinct([*map(with_changed_options, baseline_first(rows_of(runs)))])
-    return [*map(log_of_runs, rows), *unfinished_logs(folder), *external_logs(folder)]
+    pages = [page for log in logs for _, page in log.groupby(pd.factorize(log["method"])[0] // size)]
+    stems = [stem, *(Path(f"{stem}_{number}") for number in range(2, len(pages) + 1))]
+    plot = partial(plot_workers, metric=metric)
+    return [path for page, name in zip(pages, stems, strict=False) for path in style.draw(plot, page, name, width)]

@@ -1,4 +1,4 @@
-"""Read any logged column of a run as a curve over epochs, bytes or modelled time, and reduce a curve to a number."""
+"""Read any column of a full log as curves over epochs, bytes or modelled time, and reduce each curve to a number."""
 
 import re
 from collections.abc import Collection
@@ -18,6 +18,8 @@ UNITS = {"epochs": "epochs", "bytes": "logical bytes", "time": "modelled seconds
 NAMES = {"train_loss": "training loss", "consensus_distance": "consensus distance"}
 #: A column that is measured on the test samples: BatchNorm policy, model and metric.
 EVALUATED = re.compile(r"(?:(own|fresh)_)?(worst|mean|best|averaged)_(\w+)")
+#: The columns that name one curve.
+CURVE = ["method", "seed", "worker"]
 
 
 @dataclass(frozen=True)
@@ -28,31 +30,40 @@ class Quantity:
         name: What a reader calls it, such as "test accuracy".
         higher_is_better: Its direction.
         columns: The title of each part of a table or figure -> its column of the log.
+        of_workers: The column with each worker's own value, if there is one.
     """
 
     name: str
     higher_is_better: bool
     columns: dict[str, str] = field(default_factory=dict)
+    of_workers: str = ""
 
     @classmethod
     def of(cls, runs: Collection[Run], metric: str | None = None) -> "Quantity":
         """Return a metric of the task, "test_loss", or any one column. Raises ConfigError unless all runs have it."""
         metric = metric or next(iter(runs)).metrics[0]
-        metrics = set.intersection(*({*run.metrics, "loss"} for run in runs))
         logged = set.intersection(*({*run.final} for run in runs)) - {"epoch", "worker"}
+        metrics = {name.removeprefix("test_") for name in logged if name.startswith("test_")}
         columns = {name for name in logged if not re.match(r"(own_|fresh_)?test_", name)}
-        samples = " or ".join(sorted({"validation" if run.config.get("validation") else "test" for run in runs}))
+        samples = {"validation" if run.config.get("validation") else run.meta.get("samples", "test") for run in runs}
         if (tested := metric.removeprefix("test_")) in metrics:
-            parts, name = {model: f"{model}_{tested}" for model in MODELS}, f"{samples} {tested}"
+            parts, name = {model: f"{model}_{tested}" for model in MODELS}, f"{' or '.join(sorted(samples))} {tested}"
+            of_workers = f"test_{tested}"
         elif metric in columns:
             match = EVALUATED.fullmatch(metric)
             parts, name, tested = {metric: metric}, NAMES.get(metric, metric), match[3] if match else metric
+            of_workers = metric if metric == "train_loss" else ""
         else:
             others = sorted(name for name in columns if not EVALUATED.fullmatch(name))
-            known = ", ".join([*sorted(metrics - {"loss"}), "test_loss", *others])
+            known = ", ".join([*sorted(metrics - {"loss"}), *logged & {"test_loss"}, *others])
             raise ConfigError(f"not every run has the metric {metric!r}; all have: {known}")
         is_higher_better = tested in metrics - {"loss"} and all(run.higher_is_better(tested) for run in runs)
-        return cls(name, is_higher_better, parts)
+        return cls(name, is_higher_better, parts, of_workers)
+
+    @property
+    def is_evaluated(self) -> bool:
+        """Whether it is measured on the test samples."""
+        return any(map(EVALUATED.fullmatch, self.columns.values()))
 
     @property
     def scale(self) -> int:
@@ -88,22 +99,29 @@ class Summary:
     def is_endpoint(self) -> bool:
         return self == Summary()
 
-    def of(self, values: np.ndarray, quantity: Quantity) -> float:
-        """Return the last value, the mean of the last ones, or the best one. A NaN among them is not skipped."""
-        if len(values) < (self.last or 1):
-            raise ConfigError(f"--last {self.last} is more than the {amount(len(values), 'evaluation')} of a run")
+    def of(self, points: pd.DataFrame, quantity: Quantity, budget: float | None = None) -> pd.Series:
+        """Return the number of each of ``curves_of`` up to a budget, by default its own end. No NaN is skipped."""
+        points = points.set_index(CURVE)
+        end = points.groupby(CURVE)["x"].transform("last") if budget is None else budget
+        if self.is_endpoint:
+            return _interpolate(points.assign(x=points["x"] - end).query("on_curve or x == 0"))
+        curves = points.loc[points["on_curve"] & (points["x"] <= end), "value"].groupby(CURVE)
         if self.best:
-            return float(values.max() if quantity.higher_is_better else values.min())
-        return float(values[-(self.last or 1) :].mean())
+            return curves.agg("max" if quantity.higher_is_better else "min", skipna=False)
+        if (fewest := curves.size().min()) < self.last:
+            raise ConfigError(f"--last {self.last} is more than the {amount(fewest, 'evaluation')} of a run")
+        return curves.tail(self.last).groupby(CURVE).mean(skipna=False)
 
-    def first_reached(self, values: np.ndarray, quantity: Quantity) -> int | None:
-        """Return the index of the first value that reaches the target, if there is one."""
+    def first_reached(self, points: pd.DataFrame, quantity: Quantity) -> pd.DataFrame:
+        """Return the first point of each curve that reaches the target. It is blank if there is none."""
         assert self.target is not None
         if quantity.scale == 100 and not 1 < self.target <= 100:
             raise ConfigError(f"--target {self.target:g} must be an accuracy in percent, above 1 and at most 100")
+        values = points["value"]
         reached = values >= self.target if quantity.higher_is_better else values <= self.target
         reached |= np.isclose(values, self.target, rtol=1e-7, atol=0)  # 100 * 0.57 is less than 57
-        return int(reached.argmax()) if reached.any() else None
+        first = points[reached & points["on_curve"]].drop_duplicates(CURVE)
+        return points[CURVE].drop_duplicates().merge(first, "left").set_index(CURVE)
 
     @property
     def description(self) -> str:
@@ -118,68 +136,53 @@ class Summary:
         return " (best epoch, optimistic)" if self.best else f" (last {self.last})" if self.last else ""
 
 
-def spent(run: Run, axis: str) -> np.ndarray:
-    """Return the epochs, bytes or modelled seconds that a run had spent at each evaluation."""
+def _interpolate(points: pd.DataFrame) -> pd.Series:
+    """Return each curve's value at x = 0, on the line between two points. After its last point, a curve is constant."""
+    before = points[points["x"] <= 0].groupby(CURVE).tail(1)
+    after = points[points["x"] > 0].groupby(CURVE).head(1).reindex(before.index)
+    share = before["x"] / (before["x"] - after["x"])
+    return before["value"] + (share * (after["value"] - before["value"])).where(share > 0, 0)
+
+
+def spent(log: pd.DataFrame, axis: str) -> pd.Series:
+    """Return the epochs, bytes or modelled seconds that were spent by each row of a full log."""
     if axis != "time":
-        return run.series("epoch" if axis == "epochs" else "logical_bytes")
-    if run.config.get("real"):
-        raise ConfigError(f"{run.stem} ran in real time, so it has no modelled time: choose another --at")
-    if "virtual_s" in run.final:  # runs in virtual time end together, which a rounded sum would hide
-        return run.series("virtual_s")
-    return run.series("modelled_compute_s") + run.series("modelled_communication_s")
+        return log["epoch" if axis == "epochs" else "logical_bytes"].astype(float)
+    for run in log.drop_duplicates("key")["run"]:
+        if run.config.get("real"):
+            raise ConfigError(f"{run.stem} ran in real time, so it has no modelled time: choose another --at")
+    seconds = log["modelled_compute_s"] + log["modelled_communication_s"]
+    return log.get("virtual_s", seconds).fillna(seconds)  # such runs end together, which a rounded sum would hide
 
 
-def column_of(run: Run, column: str) -> np.ndarray:
-    """Return a column at each evaluation, and NaN once the run has diverged."""
-    if column in ("worst_loss", "mean_loss"):  # only the workers' rows have these
-        losses = run.by_worker("test_loss")
-        values = losses.max(axis=0) if column == "worst_loss" else losses.mean(axis=0)
-    else:
-        values = run.series(column)
-    return np.where(run.has_diverged, np.nan, values)
+def curves_of(log: pd.DataFrame, quantity: Quantity, axis: str = "epochs", *, of_workers: bool = False) -> pd.DataFrame:
+    """Return a row for each run, evaluation ``x`` and ``worker``, with the ``value`` in the unit that is shown.
 
-
-def curve(run: Run, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
-    """Return a column against an axis, without a last evaluation that used other test samples than the earlier ones."""
-    length = len(run.series("epoch", on_curve=bool(EVALUATED.fullmatch(column))))
-    return spent(run, axis)[:length], column_of(run, column)[:length]
-
-
-def value_at(run: Run, column: str, axis: str, budget: float) -> float:
-    """Return a column at a budget, interpolated between two evaluations; NaN before the first."""
-    if budget == spent(run, axis)[-1]:
-        return float(column_of(run, column)[-1])
-    return float(np.interp(budget, *curve(run, column, axis), left=np.nan))
-
-
-def common_start(runs: Collection[Run], axis: str) -> float:
-    """Return the smallest budget by which every run was evaluated."""
-    return max(float(spent(run, axis)[0]) for run in runs)
-
-
-def common_end(runs: Collection[Run], axis: str) -> float:
-    """Return the budget at which all runs end, or else the largest one that all their curves reach."""
-    ends = {float(spent(run, axis)[-1]) for run in runs}
-    return ends.pop() if len(ends) == 1 else min(float(spent(run, axis)[run.on_curve][-1]) for run in runs)
+    ``worker`` is a key of ``quantity.columns``, or with ``of_workers`` "worst", "mean" and the number of each. A value
+    is NaN once its run has diverged, and ``diverged`` says whether that ever happens.
+    """
+    if of_workers and not quantity.of_workers:
+        raise ConfigError(f"single workers have no {quantity.name}; take a metric of the task, test_loss or train_loss")
+    runs, evaluation = ["method", "seed"], ["method", "seed", "epoch"]
+    points = log[[*evaluation, "logical_bytes", "dataset", "graphs"]].assign(
+        x=spent(log, axis),
+        on_curve=log["on_curve"] | (not quantity.is_evaluated),
+        diverged=log.groupby(runs)["diverged"].transform("any"),
+    )
+    # A column that each worker has too, such as train_loss, has the network's value under another name.
+    parts = {part: log.get(f"mean_{name}", log.get(name)) for part, name in quantity.columns.items() if not of_workers}
+    if of_workers or quantity.of_workers == "test_loss":  # no run logs the worst and the mean test loss
+        workers = log.groupby(evaluation)[quantity.of_workers]
+        reductions = {"worst": "min" if quantity.higher_is_better else "max", "mean": "mean"}
+        parts |= {part: workers.transform(reduction, skipna=False) for part, reduction in reductions.items()}
+    once = points.drop_duplicates(evaluation)
+    curves = [once.assign(worker=part, value=values) for part, values in parts.items()]
+    curves += [points.assign(worker=log["worker"].astype(str), value=log[quantity.of_workers])] if of_workers else []
+    points = pd.concat(curves)
+    values = points["value"].astype(float).mask(log["diverged"].reindex(points.index))
+    return points.assign(value=quantity.scale * values).reset_index(drop=True)
 
 
 def one_row_per_run(log: pd.DataFrame) -> pd.DataFrame:
     """Return the last row of each run of a full log, which says whether the run has diverged."""
     return log.drop_duplicates(RUN, keep="last").reset_index(drop=True)
-
-
-def curves_by_seed(runs: pd.DataFrame, column: str, axis: str) -> pd.DataFrame:
-    """Return a row for each run and point ``x`` on an axis, with the ``value`` of a column.
-
-    The seeds of a method may have sent different bytes. They are interpolated to the same points, as far as all go.
-    """
-    parts = []
-    for method, seeds in runs.groupby("method", sort=False):
-        own = [curve(run, column, axis) for run in seeds["run"]]
-        x = np.unique(np.concatenate([costs for costs, _ in own]))
-        start, end = max(costs[0] for costs, _ in own), min(costs[-1] for costs, _ in own)
-        x = x[(start <= x) & (x <= end)] if start <= end else x[:1]
-        values = np.concatenate([np.interp(x, costs, values, left=np.nan) for costs, values in own])
-        points = {"seed": seeds["seed"].repeat(len(x)), "x": np.tile(x, len(own)), "value": values}
-        parts.append(pd.DataFrame({"method": method, **points}))
-    return pd.concat(parts).merge(runs[["method", "seed", "dataset", "graphs", "diverged"]])

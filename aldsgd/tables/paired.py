@@ -29,7 +29,7 @@ class Measure(NamedTuple):
         value: The value of each run.
         minus: For a difference, the ``method`` of the row that is subtracted from each run, or "" if there is none.
         form: How the mean is written, by default like the runs' metric. A format such as "{:g}" gives a plain number,
-            which also a diverged run has, and "{}" gives the text of the first seed.
+            which also a diverged run has, and "{}" gives the text of the first seed. Infinity is "not reached".
     """
 
     heading: str
@@ -66,7 +66,9 @@ def _plain_cell(row: pd.DataFrame, form: str) -> Cell | str:
     if form == "{}":
         return str(row["value"].iloc[0])
     mean = row["value"].astype(float).mean(skipna=False)
-    return Cell(None, missing="diverged" * bool(row["diverged"].any())) if math.isnan(mean) else Cell(mean, form.format)
+    if math.isfinite(mean):
+        return Cell(mean, form.format)
+    return Cell(None, missing="diverged" if row["diverged"].any() else "not reached" * math.isinf(mean))
 
 
 def _cells(runs: pd.DataFrame, measure: Measure) -> list[Cell | str]:

@@ -119,7 +119,7 @@ def _measure(run: Run, *, full: bool) -> dict[str, np.ndarray]:
     interim, final = (run.config.get(name) or math.nan for name in ("interim_images", "test_images"))
     images = np.where(epochs == run.config.get("epochs"), final, np.fmin(interim, final))
     of_evaluations = {"test_images": images, "on_curve": run.on_curve, "diverged": run.has_diverged}
-    of_evaluations |= {"mean_train_loss": run.series("train_loss")} if full else {}
+    of_evaluations |= {f"mean_{name}": run.series(name) for name in ("train_loss", "step") if full and name in cells}
     return columns | {name: values[evaluation] for name, values in of_evaluations.items()}
 
 

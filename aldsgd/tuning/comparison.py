@@ -35,7 +35,7 @@ from aldsgd.tuning.planning import (
     value_name,
 )
 from aldsgd.tuning.search import Scores
-from aldsgd.tuning.tables import main_table, search_table, trials_table, tuned_table
+from aldsgd.tuning.tables import main_table, search_table, trials_table
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -69,7 +69,7 @@ class Comparison:
 
         A column such as "gain, worst" has a mean, low, high and n.
         """
-        frame = _as_frame(tuned_table(self.scores, self.runs, as_numbers=True))
+        frame = _as_frame(main_table(self.scores, self.runs, as_numbers=True))
         return frame.set_index([name for name in ("problem", "method") if name in frame])
 
     @property
@@ -124,7 +124,7 @@ class Comparison:
         texts = {
             ".tex": self.to_latex(width, label=stem.name, with_bytes=with_bytes),
             ".search.tex": to_latex(search_table(self.scores, self.runs), f"{stem.name}.search", width_beside(width)),
-            ".csv": to_csv(tuned_table(self.scores, self.runs, as_numbers=True)),
+            ".csv": to_csv(main_table(self.scores, self.runs, as_numbers=True)),
             ".trials.csv": to_csv(trials_table(self.scores, as_numbers=True)),
         }
         return files + [write_output(Path(f"{stem}{suffix}"), f"{text}\n".encode()) for suffix, text in texts.items()]

@@ -11,12 +11,15 @@ from aldsgd.plots import style
 from aldsgd.plots.curves import looks_of, plot_curves
 from aldsgd.plots.leaders import draw_leaders
 from aldsgd.support.errors import ConfigError, brief
-from aldsgd.tables.curves import Quantity, curves_by_seed, one_row_per_run
+from aldsgd.tables.curves import Quantity, curves_of, one_row_per_run
 from aldsgd.tables.headings import MODELS
 from aldsgd.tables.paired import differences
+from aldsgd.tables.run_log import make_log
 from aldsgd.tables.setting import describe_test_images
 from aldsgd.tuning.search import FinalRuns, Search
-from aldsgd.tuning.tables import WORKERS, describe_budget, describe_setting, final_log
+from aldsgd.tuning.tables import WORKERS, describe_budget, describe_setting, planned_runs
+
+_SOURCE = ["label", "problem", "seed", "worker", "value", "diverged", "dataset", "graphs"]
 
 
 def plot_tuned(search: Search, final: FinalRuns) -> Figure:
@@ -24,29 +27,26 @@ def plot_tuned(search: Search, final: FinalRuns) -> Figure:
 
     One problem has a panel for the mean and one for the worst worker. Of several, each has one panel.
     """
-    log = final_log(search, final)
+    log = make_log(planned_runs(search, final), full=True)
     runs = one_row_per_run(log)
     quantity, is_single = Quantity.of(runs["run"]), len(search.problems) == 1
-    panels = {name: (own, search.rank_by) for name, own in runs.groupby("problem", sort=False)}
-    panels = {MODELS[model]: (runs, model) for model in WORKERS} if is_single else panels
-    whose = "" if is_single else f"{MODELS[search.rank_by]}'s "
+    models, whose = (WORKERS, "") if is_single else ((search.rank_by,), f"{MODELS[search.rank_by]}'s ")
     labels = {each.key: each.label for each in search.contenders}
-    curves, gains = [], []
-    for place, (title, (own, model)) in enumerate(panels.items()):
-        points = curves_by_seed(own, quantity.columns[model], "epochs")
-        curves.append(points.assign(title=title, quantity=whose + quantity.label, worker=model, epoch=points["x"]))
-        for over in ("baseline", "original"):
-            gain = differences(own, quantity.columns[model], over)
-            gain = gain[gain["method"] != own["baseline"].iloc[0]]
-            gain = gain[["method", "seed", "value", "diverged"]].assign(baseline=gain["baseline"].map(labels))
-            gains.append(gain.assign(title="minus " + gain["baseline"], worker=model, x=place))
+    points = curves_of(log, quantity).merge(runs[["method", "seed", "label", "problem"]]).query("on_curve")
+    curves = [points[points["worker"] == model].assign(quantity=whose + quantity.label) for model in models]
+    gains = pd.concat(
+        differences(runs, quantity.columns[model], over).assign(worker=model)
+        for model in models
+        for over in ("baseline", "original")
+    )
+    gains = gains.loc[gains["label"] != search.methods[0].label, [*_SOURCE, "baseline"]].drop_duplicates()
     unit = "final gain (points)" if quantity.scale == 100 else f"gain in {quantity.name}"
-    values = pd.concat([*curves, *(gain.assign(quantity=unit) for gain in gains)], ignore_index=True)
-    values = values.drop_duplicates(["title", "method", "seed", "x"])  # AL-DSGD may be the baseline
-    values = values.assign(
-        problem=values["method"].map({each.key: each.problem for each in search.contenders}),
-        method=values["method"].map(labels),
-        value=quantity.scale * values["value"],
+    gains = gains.assign(quantity=unit, value=quantity.scale * gains["value"], baseline=gains["baseline"].map(labels))
+    values = pd.concat([*(own[[*_SOURCE, "quantity", "epoch"]] for own in curves), gains], ignore_index=True)
+    titles = values["worker"].map(MODELS) if is_single else values["problem"]
+    places, panels = pd.factorize(titles)
+    values = values.rename(columns={"label": "method"}).assign(
+        title=("minus " + values["baseline"].astype("str")).fillna(titles), x=values["epoch"].fillna(pd.Series(places))
     )
 
     figure = plot_curves(

@@ -1,7 +1,8 @@
 """The tables of a comparison of tuned methods: the trials, the chosen values, and the paired final results."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import product
 from textwrap import shorten
 from types import SimpleNamespace
 from typing import Any
@@ -16,7 +17,7 @@ from aldsgd.tables.curves import Quantity, one_row_per_run
 from aldsgd.tables.headings import MODELS
 from aldsgd.tables.means import Column, Line, table_of_lines
 from aldsgd.tables.paired import Measure, form_of, paired_lines
-from aldsgd.tables.run_log import make_log
+from aldsgd.tables.run_log import Entry, make_log
 from aldsgd.tables.words import describe_runs, describe_split, graph_name, listed, shareable, symbol
 from aldsgd.tuning.search import Contender, FinalRuns, Scores, Search, describe_point, format_value
 
@@ -27,26 +28,13 @@ MAX_NOTE = 300
 MOST_LISTED = 6
 
 
-def final_log(search: Search, runs: FinalRuns) -> pd.DataFrame:
-    """Return the log of the final runs. A contender's baseline is the first method on its problem."""
-    entries = []
-    for methods in search.problems.values():
-        baseline = next(iter(methods.values()))
-        for each in methods.values():
-            original = methods[each.original].key if each.original else ""
-            columns = {"method": each.key, "label": each.label, "problem": each.problem}
-            columns |= {"baseline": baseline.key, "original": original}
-            entries += [(columns | {"seed": seed}, run) for seed, run in runs.get(each.key, {}).items()]
-    return make_log(entries, full=True)
-
-
-def _by_problem(search: Search, runs: FinalRuns) -> dict[str, pd.DataFrame]:
-    """Return each problem's final runs, a row for each. A contender whose trials all diverged has diverged ones."""
-    wanted = [(each.key, each.label, each.problem, seed) for each in search.contenders for seed in search.seeds]
-    frame = pd.DataFrame(wanted, columns=["method", "label", "problem", "seed"])
-    frame = frame.merge(one_row_per_run(final_log(search, runs)), "left").fillna({"baseline": "", "original": ""})
-    frame["diverged"] = frame["diverged"].ne(False)
-    return {str(problem): own for problem, own in frame.groupby("problem", sort=False)}
+def planned_runs(search: Search, runs: FinalRuns) -> Iterator[Entry]:
+    """Yield the entries of the log of the final runs. A contender's baseline is the first method on its problem."""
+    for each, seed in product(search.contenders, search.seeds):
+        keys = {label: other.key for label, other in search.problems[each.problem].items() if each.key in runs}
+        columns = {"method": each.key, "label": each.label, "problem": each.problem, "seed": seed}
+        partners = {"baseline": keys.get(search.methods[0].label, ""), "original": keys.get(each.original or "", "")}
+        yield columns | partners, runs.get(each.key, {}).get(seed)
 
 
 def _describe_options(contender: Contender) -> Iterator[str]:
@@ -102,44 +90,28 @@ def describe_setting(search: Search, runs: FinalRuns) -> str:
     return f"{skew}Setting: {', '.join(shared)}."
 
 
-def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[Line], **fields: Any) -> Table:
-    """Return a table of final results, with what a reader needs to know of the search and the setting."""
-    search, seeds = scores.search, len(scores.search.seeds)
-    lost = [key for key in scores.by_key if key not in runs]
-    sentences = [
-        f"{subject}, over {seeds} paired seeds with 95 % intervals." if seeds > 1 else f"{subject}, of one seed.",
-        describe_budget(search),
-        f"All trials of {listed(lost)} diverged." if lost else "",
-    ]
-    note = (
-        f"Trials are ranked by the {MODELS[search.rank_by]} on {search.validation:,} held-out training samples, with "
-        f"{amount(len(search.tuning_seeds), 'seed')} that no final run uses. {describe_setting(search, runs)}"
-    )
-    notes, rule = shorten(note, MAX_NOTE, placeholder=" ..."), len(search.methods)
-    caption = " ".join(filter(None, sentences))
-    return table_of_lines(caption, lines, title="Tuned methods", notes=notes, rule_above=rule, **fields)
-
-
 def _head(contender: Contender) -> Line:
     return {**({"problem": contender.problem} if contender.problem else {}), "method": contender.label}
 
 
-def _option_cells(search: Search, point: Mapping[str, Any], *, as_numbers: bool) -> Line:
-    return {name if as_numbers else symbol(name): Cell(point.get(name), format_value) for name in search.names}
+def _option_cells(search: Search, point: Mapping[str, Any]) -> Line:
+    return {name: Cell(point.get(name), format_value) for name in search.names}
 
 
 def trials_table(scores: Scores, *, as_numbers: bool = False) -> Table:
     """Return a line for each trial of each method. With ``as_numbers``, options have their names in programs."""
     search, quantity = scores.search, Quantity(f"validation {scores.metric}", scores.higher_is_better)
-    score, lines = Column(quantity.scale, 1 if quantity.scale == 100 else 3), list[Line]()
-    for contender in search.contenders:
-        for point, values in zip(contender.points, scores.by_key[contender.key], strict=True):
-            choice = "yes" if point is scores.chosen.get(contender.key) else ""
-            options = _option_cells(search, point, as_numbers=as_numbers)
-            lines.append({**_head(contender), **options, "score": score.of(values), "chosen": choice})
+    score = Column(quantity.scale, 1 if quantity.scale == 100 else 3)
+    lines = [
+        {**_head(each), **_option_cells(search, point), "score": score.of(values)}
+        | {"chosen": "yes" * (point is scores.chosen.get(each.key))}
+        for each in search.contenders
+        for point, values in zip(each.points, scores.by_key[each.key], strict=True)
+    ]
     seeds = amount(len(search.tuning_seeds), "seed")
     caption = f"A score is the {MODELS[search.rank_by]}'s final {quantity.label}, averaged over {seeds}."
-    return table_of_lines(caption, lines, title="Trials")
+    table = table_of_lines(caption, lines, title="Trials")
+    return table if as_numbers else table._replace(rows=table.rows.rename(columns=symbol))
 
 
 def search_table(scores: Scores, runs: FinalRuns) -> Table:
@@ -155,67 +127,70 @@ def search_table(scores: Scores, runs: FinalRuns) -> Table:
     return table_of_lines(caption, lines, title="Chosen values", notes=edges)
 
 
-def _quantity(runs: FinalRuns) -> Quantity:
-    return Quantity.of([run for own in runs.values() for run in own.values()])
+def _result_lines(search: Search, runs: pd.DataFrame, measures: Sequence[Measure]) -> Iterator[tuple[Contender, Line]]:
+    """Yield each contender with its line. Those of a problem are followed by each variant's gains over AL-DSGD."""
+    over_original = [each._replace(minus="original") for each in measures if each.minus]
+    for problem, own in runs.groupby("problem", sort=False):
+        contenders = search.problems[str(problem)].values()
+        for each, line in zip(contenders, paired_lines(own, measures, []), strict=True):
+            yield each, _head(each) | line
+        for each, line in zip(contenders, paired_lines(own, over_original, []), strict=True):
+            if each.original is not None:
+                yield each, _head(each) | {"method": f"{each.label} minus {each.original}"} | line
 
 
-def _measures(runs: FinalRuns, model: str) -> tuple[Measure, Measure]:
-    """Return the final metric of a worker or of the averaged model, with the best marked, and its gain."""
-    quantity = _quantity(runs)
-    gain, value = form_of(quantity, is_difference=True), quantity.columns[model]
-    level = Measure(MODELS[model], value, form=replace(form_of(quantity), better=gain.better))
-    return level, Measure(f"gain, {model}", value, "baseline", replace(gain, better=""))
-
-
-def _bytes_sent(runs: FinalRuns) -> Measure:
-    most = max(run.final["logical_bytes"] for own in runs.values() for run in own.values())
-    unit, size = ("GB", 1e9) if most >= 5e9 else ("MB", 1e6)
-    return Measure(f"{unit} sent", "logical_bytes", form=Column(1 / size, better="lower"))
-
-
-def tuned_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False, with_bytes: bool = False) -> Table:
+def main_table(scores: Scores, runs: FinalRuns, *, as_numbers: bool = False, with_bytes: bool = False) -> Table:
     """Return each method's final results, its gain over the first method, and each variant's gain over AL-DSGD.
 
-    With ``as_numbers``, the headings are single words and each searched option has a column, as programs need it.
-    ``with_bytes`` keeps the bytes in a narrow table.
+    Of several problems, each has one column, with the metric that ranked the trials. ``with_bytes`` adds the bytes sent
+    beside each of them, or keeps them in a narrow table of one problem. With ``as_numbers``, the problems are rows,
+    the headings are single words, and each searched option has a column, as programs need it.
     """
-    search, lines = scores.search, list[Line]()
-    levels, gains = zip(*(_measures(runs, model) for model in (*WORKERS, "averaged")), strict=True)
-    levels, gains = (*levels, sent := _bytes_sent(runs)), gains[: len(WORKERS)]
-    levels = tuple(each._replace(heading=each.heading.split()[0]) for each in levels) if as_numbers else levels
-    for problem, own in _by_problem(search, runs).items():
-        methods = search.problems[problem].values()
-        for each, line in zip(methods, paired_lines(own, [*levels, *gains], []), strict=True):
-            options = _option_cells(search, scores.chosen.get(each.key, {}), as_numbers=True)
-            lines.append(_head(each) | line | ({"trials": Cell(len(each.points)), **options} if as_numbers else {}))
-        of_variants = paired_lines(own, [gain._replace(minus="original") for gain in gains], [])
-        for each, line in zip(methods, of_variants, strict=True):
-            if each.original is not None and search.methods[0].label not in (each.original, each.label):
-                lines.append(_head(each) | {"method": f"{each.label} minus {each.original}"} | line)
-    subject = f"Final {_quantity(runs).label}, and gain over {search.methods[0].label}"
+    search, entries = scores.search, [*planned_runs(scores.search, runs)]
+    finished = one_row_per_run(make_log(entries, full=True))
+    frame = pd.DataFrame([columns for columns, _ in entries]).merge(finished, "left")
+    frame["diverged"] = frame["diverged"].ne(False)  # a contender whose trials all diverged has no runs
+    quantity, first = Quantity.of(finished["run"]), search.methods[0].label
+    gain = form_of(quantity, is_difference=True)
+    level, gain = replace(form_of(quantity), better=gain.better), replace(gain, better="")
+    unit, size = ("GB", 1e9) if finished["logical_bytes"].max() >= 5e9 else ("MB", 1e6)
+    sent = Measure(unit if as_numbers else f"{unit} sent", "logical_bytes", form=Column(1 / size, better="lower"))
+
+    if len(search.problems) > 1 and not as_numbers:
+        column, by_method = quantity.columns[search.rank_by], dict[object, Line]()
+        measures = [Measure("level", column, form=level), Measure("gain", column, "baseline", gain), sent]
+        for each, line in _result_lines(search, frame, measures):
+            row = by_method.setdefault(line["method"], {"method": line["method"]})
+            row[each.problem] = line.get("level") or line.get("gain", "")
+            row |= {f"{each.problem}, {sent.heading}": line.get(sent.heading, "")} if with_bytes else {}
+        subject = f"Final {quantity.label} of the {MODELS[search.rank_by]}"
+        return _results_table(scores, runs, subject, [*by_method.values()])
+
+    models = {model: model if as_numbers else MODELS[model] for model in (*WORKERS, "averaged")}
+    measures = [*(Measure(heading, quantity.columns[model], form=level) for model, heading in models.items()), sent]
+    measures += [Measure(f"gain, {model}", quantity.columns[model], "baseline", gain) for model in WORKERS]
+    lines = []
+    for each, line in _result_lines(search, frame, measures):
+        if line["method"] == each.label:
+            chosen = {"trials": Cell(len(each.points)), **_option_cells(search, scores.chosen.get(each.key, {}))}
+            lines.append(line | chosen if as_numbers else line)
+        elif first not in (each.original, each.label):  # otherwise another line has these gains
+            lines.append(line)
     secondary = ["gain, mean" if search.rank_by == "worst" else "gain, worst"]
     secondary += [MODELS["averaged"] if with_bytes else sent.heading]
-    return _results_table(scores, runs, subject, lines, secondary=[name for name in secondary if name in lines[0]])
+    table = _results_table(scores, runs, f"Final {quantity.label}, and gain over {first}", lines)
+    return table._replace(secondary=[name for name in secondary if name in table.rows])
 
 
-def main_table(scores: Scores, runs: FinalRuns, *, with_bytes: bool = False) -> Table:
-    """Return the table for readers. Of several problems, each has a column with the metric that ranked the trials.
-
-    ``with_bytes`` adds the bytes sent beside each of them.
-    """
-    search = scores.search
-    if len(search.problems) == 1:
-        return tuned_table(scores, runs, with_bytes=with_bytes)
-    (level, gain), sent = _measures(runs, search.rank_by), _bytes_sent(runs)
-    results, gains = dict[str, Line](), dict[str, Line]()
-    for problem, own in _by_problem(search, runs).items():
-        methods = search.problems[problem]
-        columns = [level._replace(heading=problem), *[sent._replace(heading=f"{problem}, {sent.heading}")] * with_bytes]
-        for label, line in zip(methods, paired_lines(own, columns, []), strict=True):
-            results.setdefault(label, {}).update(line)
-        of_variants = paired_lines(own, [gain._replace(heading=problem, minus="original")], [])
-        for each, line in zip(methods.values(), of_variants, strict=True):
-            if each.original is not None:
-                gains.setdefault(f"{each.label} minus {each.original}", {}).update(line)
-    lines: list[Line] = [{"method": label, **cells} for label, cells in (results | gains).items()]
-    return _results_table(scores, runs, f"Final {_quantity(runs).label} of the {level.heading}", lines)
+def _results_table(scores: Scores, runs: FinalRuns, subject: str, lines: list[Line]) -> Table:
+    """Return a table of final results, with what a reader needs to know of the search and the setting."""
+    search, seeds = scores.search, len(scores.search.seeds)
+    lost = [key for key in scores.by_key if key not in runs]
+    caption = f"{subject}, over {seeds} paired seeds with 95 % intervals." if seeds > 1 else f"{subject}, of one seed."
+    caption += f" {describe_budget(search)}" + (f" All trials of {listed(lost)} diverged." if lost else "")
+    note = (
+        f"Trials are ranked by the {MODELS[search.rank_by]} on {search.validation:,} held-out training samples, with "
+        f"{amount(len(search.tuning_seeds), 'seed')} that no final run uses. {describe_setting(search, runs)}"
+    )
+    notes = shorten(note, MAX_NOTE, placeholder=" ...")
+    return table_of_lines(caption, lines, title="Tuned methods", notes=notes, rule_above=len(search.methods))

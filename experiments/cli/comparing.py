@@ -4,9 +4,10 @@ import sys
 import warnings
 from argparse import Namespace
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
+
+import pandas as pd
 
 from aldsgd.logs import pooled
 from aldsgd.plots import style
@@ -15,53 +16,47 @@ from aldsgd.records.packed import instead
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.tables.curves import Summary, one_row_per_run
-from experiments.report.comparison import compared
-from experiments.report.external_logs import NEEDED_FILES, external_logs, with_distinct_names
+from experiments.report.comparison import compared, worker_table
+from experiments.report.external_logs import (
+    METRICS,
+    NEEDED_FILES,
+    ForeignRun,
+    external_runs,
+    read_csv_run,
+    unfinished_runs,
+)
 from experiments.report.layouts import LAYOUTS, layout
-from experiments.report.selections import Query, Selection, baseline_first, distinct, latest, log_of, rows_of
-from experiments.report.worker_logs import WorkerLog, final_table, log_of_runs, read_csv_log, unfinished_logs
+from experiments.report.selections import Query, latest, log_of, rows_of
 from experiments.running.options import OWN
 from experiments.shared.trials import AUTHORS
 from experiments.study.catalogue import BUNDLED, default_folder, load_log, study_named
-from figures import compare
-from figures.worker_curves import draw_logs, draw_overlay
-
-Source = Selection | WorkerLog
-#: Follows the label of the project's runs where they stand beside others.
-PROJECTS = " (project's runs)"
+from figures.compare import plot
+from figures.worker_curves import draw_workers
 
 
-def find_sources(texts: Sequence[str], results: Path | None = None, metric: str | None = None) -> list[Source]:
-    """Return the complete runs and the other logs that the command line names."""
-    queries = [Query.parse(text) for text in texts]
-    sources: list[Source] = []
-    if queries:
+def find_log(texts: Sequence[str], results: Path | None = None, metric: str | None = None) -> pd.DataFrame:
+    """Return the full log of the runs that the command line names."""
+    if queries := [Query.parse(text) for text in texts]:
         folder = results or _folder_of(queries)
-        sources += [source for query in queries for source in _sources_of(query, folder, metric)]
+        rows = pd.concat([_named(_rows_of(query, folder, metric), query.name) for query in queries])
     else:
         folder = results or Path(OWN)
-        sources += external_logs(folder, metric)
-        if not RunStore(folder).stored_keys():
-            sources += unfinished_logs(folder, metric)
-        if RunStore(folder).stored_keys() or not sources:
-            sources[:0] = latest(folder)
-    is_external = all(isinstance(source, WorkerLog) and source.mark.startswith("external") for source in sources)
-    if is_external and metric in (None, "accuracy", "test_accuracy", "test_loss", "train_loss"):
-        sources += _main_result()
-    if all(map(_is_projects, sources)):
-        return sources
-    return [
-        each._replace(label=each.label + PROJECTS) if isinstance(each, Selection) and _is_projects(each) else each
-        for each in sources
-    ]
+        is_complete = bool(RunStore(folder).stored_keys())
+        rows = rows_of(external_runs(folder, metric) + ([] if is_complete else unfinished_runs(folder)))
+        rows = pd.concat([latest(folder), rows]) if is_complete or rows.empty else rows
+    if rows["mark"].str.startswith(" (external").all() and metric in (None, "accuracy", *METRICS):
+        rows = pd.concat([rows, *_main_result()])
+    ours = BUNDLED.resolve()
+    is_ours = [not row.mark and row.runs[0].file.resolve().is_relative_to(ours) for row in rows.itertuples()]
+    return log_of(rows if all(is_ours) else rows.assign(mark=rows["mark"].mask(is_ours, " (project's runs)")))
 
 
-def _main_result() -> list[Selection]:
+def _main_result() -> list[pd.DataFrame]:
     """Return the full-size runs of the main result, as the authors compare them."""
     folder = default_folder([study_named("main_result")], "paper")
     runs = one_row_per_run(pooled(load_log("main_result", folder, "paper", full=True)))
-    rows = runs[runs["comparison"] == AUTHORS].groupby("method", sort=False)
-    return [Selection(str(name), dict(zip(own["seed"], own["run"], strict=True))) for name, own in rows]
+    methods = runs[runs["comparison"] == AUTHORS].groupby("method", sort=False)
+    return [rows_of(own["run"]).assign(label=name) for name, own in methods]
 
 
 def _folder_of(queries: Sequence[Query]) -> Path:
@@ -73,72 +68,61 @@ def _folder_of(queries: Sequence[Query]) -> Path:
     return Path(OWN) if any(query.runs_in(Path(OWN)) for query in unplaced) else Path("results")
 
 
-def _sources_of(query: Query, default: Path, metric: str | None) -> list[Source]:
+def _rows_of(query: Query, default: Path, metric: str | None) -> pd.DataFrame:
     if query.log:
-        log = read_csv_log(query.log, metric)
-        return [replace(log, name=query.name or log.name)]
+        return rows_of([read_csv_run(query.log)])
     if query.folder is None or query.wanted:
         if not query.folder and not query.runs_in(default) and query.runs_in(Path("results")):
             raise ConfigError(
                 f"no complete run in {default} fits {query.wanted!r}; to mix in the runs of results, write "
                 f"results:{query.wanted}"
             )
-        return [query.row_in(query.folder or default)]
-    rows = distinct(baseline_first(rows_of(query.runs_in(query.folder))))
-    logs = external_logs(query.folder, metric) + ([] if rows else unfinished_logs(query.folder, metric))
-    if not rows and not logs:
+        return query.row_in(query.folder or default)
+    runs = [*external_runs(query.folder, metric), *(query.runs_in(query.folder) or unfinished_runs(query.folder))]
+    if not runs:
         advice = f"it needs a subfolder runs or experiments, or {NEEDED_FILES}"
         raise ConfigError(f"{query.folder} has no run that can be read: {instead(query.folder, advice)}")
-
-    def named(label: str) -> str:
-        return label if not query.name else query.name if len(rows) + len(logs) == 1 else f"{query.name}, {label}"
-
-    return [
-        *(row._replace(label=named(row.label)) for row in rows),
-        *(replace(log, name=named(log.name)) for log in logs),
-    ]
+    return rows_of(runs)
 
 
-def _is_projects(source: Source) -> bool:
-    if isinstance(source, WorkerLog):
-        return False
-    return any(run.file.resolve().is_relative_to(BUNDLED.resolve()) for run in source.runs.values())
+def _named(rows: pd.DataFrame, name: str) -> pd.DataFrame:
+    """Give one row the user's name, or put it before the labels of several."""
+    return rows.assign(label=name if len(rows) == 1 else f"{name}, " + rows["label"]) if name else rows
 
 
-def _as_logs(sources: Sequence[Source], options: Namespace) -> list[WorkerLog]:
-    if options.at != "epochs":
-        raise ConfigError("unfinished and external runs are compared by epochs: leave out --at")
-    rows = iter(distinct([source for source in sources if isinstance(source, Selection)]))
-    logs = [log_of_runs(next(rows), options.metric) if isinstance(each, Selection) else each for each in sources]
-    return with_distinct_names(logs if options.until is None else [log.until(options.until) for log in logs])
+def _until(log: pd.DataFrame, epoch: float) -> pd.DataFrame:
+    if (first := log.groupby("method")["epoch"].min()).max() > epoch:
+        raise ConfigError(f"{first.idxmax()} has no evaluation up to epoch {epoch:g}: give a larger --until")
+    return log[log["epoch"] <= epoch]
 
 
-def _at_common_epoch(logs: Sequence[WorkerLog]) -> list[WorkerLog]:
-    common = set.intersection(*({*log.until(log.last_epoch).rows["epoch"]} for log in logs))
-    if not common:
-        warnings.warn("these runs were never evaluated at the same epoch, so each is shown at its last", stacklevel=2)
-    return [log.until(max(common, default=log.last_epoch)) for log in logs]
+def _at_common_epoch(log: pd.DataFrame) -> pd.DataFrame:
+    is_common = log.groupby("epoch")["method"].transform("nunique") == log["method"].nunique()
+    if is_common.any():
+        return _until(log, log.loc[is_common, "epoch"].max())
+    warnings.warn("these runs were never evaluated at the same epoch, so each is shown at its last", stacklevel=2)
+    return log
 
 
-def show(sources: Sequence[Source], options: Namespace) -> None:
-    """Print the table and draw the figure. Only complete runs have the seeds that paired differences need."""
-    formatted = LAYOUTS[options.format or layout(options.wide)]
-    summary = Summary(options.last, options.best, options.target)
-    rows, paths = [source for source in sources if isinstance(source, Selection)], []
-    if len(rows) < len(sources):
-        logs = whole = _as_logs(sources, options)
-        if options.until is None and options.target is None:
-            logs = _at_common_epoch(whole)
-        print(formatted(final_table(logs, summary)), flush=True)
-        paths += draw_logs(logs, (options.out or OWN_FIGURES) / "compare", options.width)
-        if len(logs) > 1:
-            paths += draw_overlay(whole, (options.out or OWN_FIGURES) / "overlay", options.width)
+def show(log: pd.DataFrame, options: Namespace) -> None:
+    """Print the table and draw the figures. Only complete runs have the seeds that paired differences need."""
+    formatted, metric = LAYOUTS[options.format or layout(options.wide)], options.metric
+    summary, paths = Summary(options.last, options.best, options.target), []
+    if any(isinstance(run, ForeignRun) for run in log["run"]):
+        if options.at != "epochs":
+            raise ConfigError("unfinished and external runs are compared by epochs: leave out --at")
+        log, out = log if options.until is None else _until(log, options.until), options.out or OWN_FIGURES
+        shown = _at_common_epoch(log) if options.until is None and options.target is None else log
+        print(formatted(worker_table(shown, metric, summary)), flush=True)
+        paths += draw_workers([shown], out / "compare", options.width, metric)
+        if log["method"].nunique() > 1:
+            paths += style.draw(partial(plot, metric=metric, of_workers=True), log, out / "overlay", options.width)
     else:
-        print(formatted(compared(rows, options.at, options.metric, options.until, summary)), flush=True)
+        print(formatted(compared(log, options.at, metric, options.until, summary)), flush=True)
         if options.out:
-            plot = partial(compare.plot, axis=options.at, metric=options.metric, target=options.target)
-            paths += style.draw(plot, log_of(distinct(rows)), options.out / "compare", options.width)
-        if options.out and len(rows) == 1 and options.metric is None:
-            paths += draw_logs([log_of_runs(rows[0])], options.out / "workers", options.width)
+            curves = partial(plot, axis=options.at, metric=metric, target=options.target)
+            paths += style.draw(curves, log, options.out / "compare", options.width)
+        if options.out and log["method"].nunique() == 1 and metric is None:
+            paths += draw_workers([log], options.out / "workers", options.width)
     for path in paths:
         print(path, file=sys.stderr if options.format else sys.stdout)  # a format is asked for where a program reads

@@ -1,7 +1,7 @@
-"""Read the logs of the authors' code, of MATCHA's and of their forks, which have one number per worker and epoch.
+"""Read the logs that have no record as runs: unfinished ones, and those of the authors' code, MATCHA's and forks.
 
-A run is a folder with a file per worker and metric, such as ``dsgd-lr0.4-r3-acc.log`` or ``r3-acc.log``, or with a file
-per worker, such as ``3.json``, that maps each metric to a list.
+An external run is a folder with one number per worker and epoch: in a file per worker and metric, such as
+``dsgd-lr0.4-r3-acc.log`` or ``r3-acc.log``, or in a file per worker, such as ``3.json``, with a list per metric.
 """
 
 import json
@@ -9,19 +9,21 @@ import os
 import re
 import warnings
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from itertools import chain, repeat
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from aldsgd.files.encodings import read_text
-from aldsgd.files.rows import read_column
-from aldsgd.records.labels import numbered
-from aldsgd.records.runs import is_stray
+from aldsgd.files.rows import read_column, read_rows, split_rows
+from aldsgd.records.keys import key
+from aldsgd.records.runs import Run, is_stray, visible_files
+from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, one_line, plain
-from experiments.report.worker_logs import WorkerLog, quantity_of
 
 #: Some forks end the name of the run with two hyphens for one metric, and with one for the others.
 #: Others put settings, such as delay0.5, between the worker and the metric.
@@ -38,45 +40,90 @@ METRICS = {
 }
 EXPONENT = re.compile(r"[eE][-+]\d\d")
 MOST_BYTES = 2**22
-ABOUT = "Logged by another program, so the setting is not verified."
 
 #: Metric -> worker -> its file. A JSON file has all metrics, and is under the name "".
 Files = dict[str, dict[int, Path]]
 
 
-def external_logs(folder: Path, metric: str | None = None) -> list[WorkerLog]:
-    """Return the runs in a folder and below it. Each run that cannot be read is named in a warning.
+@dataclass(frozen=True)
+class ForeignRun(Run):
+    """A run whose configuration is unknown. ``meta["about"]`` says so in captions, and ``mark`` after its name."""
+
+    name: str
+    mark: str
+
+
+def _as_run(workers: pd.DataFrame, path: Path, meta: dict[str, Any], name: str, mark: str) -> ForeignRun:
+    """Return the run of some workers' rows, up to the last epoch that all have. A missing value is "", and not NaN."""
+    workers = workers.astype({"epoch": int, "worker": int}).sort_values(["epoch", "worker"])
+    workers = workers[workers["epoch"] <= workers.groupby("worker")["epoch"].max().min()]
+    summaries = workers[["epoch"]].drop_duplicates().reindex(columns=workers.columns, fill_value="")
+    text = pd.concat([workers, summaries]).to_csv(index=False, na_rep="nan")
+    identity = key({"path": str(path.resolve()), "name": name})
+    config = {"method": "unknown", "dataset": "", "model": "", "log": identity}
+    return ForeignRun(config, meta, path.resolve(), identity, text, name, mark)
+
+
+def read_csv_run(path: Path) -> ForeignRun:
+    """Read the CSV of one of our runs without its record, up to its last complete evaluation."""
+    if is_unfinished := path.suffix == ".part":  # the last line of a running job may be half written
+        table = split_rows(read_text(path, 2**28).rpartition("\n")[0], plain(str(path)))
+    else:
+        table = read_rows(path)
+    tested = [name for name in table.header if name.startswith("test_")]
+    metrics = [name.removeprefix("test_") for name in tested if name != "test_loss"]
+    if not metrics or not {"epoch", "worker", "train_loss"} <= set(table.header):
+        raise ConfigError(f"{path} needs the columns epoch, worker, train_loss and test_accuracy, or another metric")
+    rows = pd.DataFrame({name: table.column(name) for name in ("epoch", "worker", "train_loss", *tested)})
+    if rows.filter(regex="accuracy$").max(axis=None) > 1:
+        raise ConfigError(f"{path} has an accuracy above 1: write accuracies from 0 to 1, or with a percent sign")
+    is_blank = pd.DataFrame(table.cells[1:], columns=table.header)[rows.columns] == ""
+    is_kept = rows["worker"].isin(rows.loc[~is_blank["train_loss"], "worker"].dropna())  # no central model trains
+    if is_unfinished:  # the summary row of an epoch is written after those of its workers
+        is_kept &= rows["epoch"].isin(rows.loc[is_blank["worker"], "epoch"])
+    if not is_kept.any():
+        raise ConfigError(f"{table.place} holds no complete evaluation yet")
+    for row in rows.index[is_kept & (is_blank["epoch"] | is_blank[f"test_{metrics[0]}"])]:
+        raise ConfigError(f"line {table.lines[row + 1]} of {table.place} lacks its epoch or its test_{metrics[0]}")
+    if rows[is_kept].duplicated(["epoch", "worker"]).any():
+        raise ConfigError(f"{table.place} holds several runs: name one by its key")
+
+    directions = dict.fromkeys(metrics, True)
+    for name in (name for name in metrics if {f"worst_{name}", f"best_{name}"} <= set(table.header)):
+        directions[name] = not (table.column(f"worst_{name}") > table.column(f"best_{name}")).any()
+    meta = {"extra": {"more_is_better": directions}, "about": "Read from a log without its configuration."}
+    name = re.sub(r"(\.[0-9a-f]{12})?\.csv(\.part)?$", "", path.name).replace("-", " ")
+    return _as_run(rows.astype(object).mask(is_blank, "")[is_kept], path, meta, name, " (unfinished)" * is_unfinished)
+
+
+def unfinished_runs(folder: Path) -> list[ForeignRun]:
+    """Return the unfinished runs of a results folder. One without an evaluation gives a warning."""
+    runs, store = [], RunStore(folder)
+    for path in visible_files(store.folder, "*.csv.part"):
+        found = re.search(r"-([0-9a-f]{12})\.", path.name)
+        if found is None or store.find(found[1]) is None:
+            try:
+                runs.append(read_csv_run(path))
+            except ConfigError as error:
+                warnings.warn(f"{error}, so it is left out", stacklevel=2)
+    return runs
+
+
+def external_runs(folder: Path, metric: str | None = None) -> list[ForeignRun]:
+    """Return the external runs in a folder and below it. Each that cannot be read is named in a warning.
 
     ``metric`` is a column of our logs, or the name that the files give a metric, such as "vacc".
     """
     column = next((name for name in METRICS if metric in (None, name, name.removeprefix("test_"))), metric or "")
-    runs, logs = dict(_find_runs(folder)), []
-    runs_in = Counter(place for place, _ in runs)
-    for (place, prefix), files in runs.items():
-        *folders, name = place.resolve().parts
-        name += f", {prefix or 'no prefix'}" * (runs_in[place] > 1)
+    found, runs = dict(_find_runs(folder)), []
+    runs_in = Counter(place for place, _ in found)
+    for (place, prefix), files in found.items():
+        name = place.resolve().name + f", {prefix or 'no prefix'}" * (runs_in[place] > 1)
         try:
-            log = _read_run(f"{place.parent / name}", files, column)
-            logs.append(replace(log, name=name, folders=tuple(folders[1:])))
+            runs.append(_read_run(place, name, files, column))
         except ConfigError as error:
             warnings.warn(f"{place.parent / name} is left out: {error}", stacklevel=2)
-    return with_distinct_names(logs)
-
-
-def with_distinct_names(logs: Sequence[WorkerLog]) -> list[WorkerLog]:
-    """Put as many folders before each repeated name as it takes to distinguish the logs."""
-    logs = list(logs)
-    while True:
-        places: dict[str, set[tuple[str, ...]]] = {}
-        for log in logs:
-            places.setdefault(log.label, set()).add(log.folders)
-        ambiguous = [i for i, log in enumerate(logs) if log.folders and len(places[log.label]) > 1]
-        if not ambiguous:
-            break
-        for i in ambiguous:
-            logs[i] = replace(logs[i], name=f"{logs[i].folders[-1]}/{logs[i].name}", folders=logs[i].folders[:-1])
-    labels = numbered([log.label for log in logs])
-    return [replace(log, name=log.name + label[len(log.label) :]) for log, label in zip(logs, labels, strict=True)]
+    return runs
 
 
 def _find_runs(folder: Path) -> Iterator[tuple[tuple[Path, str], Files]]:
@@ -103,19 +150,19 @@ def _find_runs(folder: Path) -> Iterator[tuple[tuple[Path, str], Files]]:
         yield from (((Path(parent), prefix), files) for prefix, files in runs.items())
 
 
-def _read_run(place: str, files: Files, column: str) -> WorkerLog:
-    """Return the log of a run. Raises ConfigError if it has no values, or impossible ones."""
-    values, losses = (_read_metric(files, name) for name in (column, "train_loss"))
+def _read_run(folder: Path, name: str, files: Files, column: str) -> ForeignRun:
+    """Return an external run. Raises ConfigError if it has no values, or impossible ones."""
+    values, losses = _read_metric(files, column), _read_metric(files, "train_loss")
     if not values:
-        ours = {in_logs: name for name, (in_logs, _) in METRICS.items()}
-        others = sorted({ours.get(name, name) for name in files} - {"", column})
+        columns = {in_logs: each for each, (in_logs, _) in METRICS.items()}
+        others = sorted({columns.get(each, each) for each in files} - {"", column})
         wanted = METRICS.get(column, (column, column))
         lacking = f"its JSON files have no list {wanted[1]}" if "" in files else f"no r*-{wanted[0]}.log has a value"
         raise ConfigError(lacking + f"; --metric takes one of {', '.join(others)}" * bool(others))
     if column == "test_accuracy":
         _check_percentages(values)
 
-    workers = 1 + max(worker for by_worker in files.values() for worker in by_worker)
+    place, workers = folder.parent / name, 1 + max(worker for by_worker in files.values() for worker in by_worker)
     if missing := sorted(set(range(workers)) - values.keys()):
         warnings.warn(f"{place} has no values of worker {', '.join(map(str, missing[:16]))}", stacklevel=3)
     shortest, longest = (function(values, key=lambda worker: len(values[worker])) for function in (min, max))
@@ -125,14 +172,19 @@ def _read_run(place: str, files: Files, column: str) -> WorkerLog:
             f"{longest} has {len(values[longest])} epochs",
             stacklevel=3,
         )
-    frames = [
-        pd.DataFrame({"epoch": np.arange(1, len(own) + 1), "worker": worker, "seed": None, "value": own}).assign(
-            train_loss=pd.Series(losses.get(worker, ()), dtype=float)
-        )
+    ours, scale = column if column in METRICS else f"test_{column}", 100 if column.endswith("accuracy") else 1
+    rows = [
+        {"epoch": index + 1, "worker": worker, "test_accuracy": "", "train_loss": loss, ours: value / scale}
         for worker, own in values.items()
+        for index, (value, loss) in enumerate(zip(own, chain(losses.get(worker, ()), repeat("")), strict=False))
     ]
-    mark = "external" + f", only {len(values)} of {workers} workers" * bool(missing)
-    return WorkerLog("", pd.concat(frames, ignore_index=True), quantity_of(column, "acc" in column), ABOUT, mark=mark)
+    meta = {
+        "extra": {"more_is_better": {"accuracy": True, ours.removeprefix("test_"): "acc" in column}},
+        "samples": "test" if column in METRICS else "logged",
+        "about": "Logged by another program, so the setting is not verified.",
+    }
+    mark = f" (external, only {len(values)} of {workers} workers)" if missing else " (external)"
+    return _as_run(pd.DataFrame(rows), folder, meta, name, mark)
 
 
 def _read_metric(files: Files, column: str) -> dict[int, np.ndarray]:

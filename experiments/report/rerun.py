@@ -7,10 +7,11 @@ from pathlib import Path
 import pandas as pd
 
 from aldsgd.logs import t_interval
+from aldsgd.records.runs import Run
 from aldsgd.records.same_data import data_conflict
 from aldsgd.tables.cells import Table
 from aldsgd.tables.curves import Quantity
-from aldsgd.tables.paired import Measure, differences, paired_table
+from aldsgd.tables.paired import Measure, paired_table
 from experiments.running.configuration import Planned
 from experiments.study.lookup import find_runs
 
@@ -33,36 +34,29 @@ def scatter(values: pd.Series, num_pairs: int) -> float:
 
 def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) -> Table | None:
     """Return a line for each configuration of which both folders have a run, or None if there is none."""
-    entries: dict[str, Planned] = {}
-    for label, seed, config in planned:
-        entries.setdefault(config.key, (label, seed, config))  # a run that several rows share is shown once
-    wanted = pd.DataFrame(entries.values(), columns=["method", "seed", "config"])
+    wanted = pd.DataFrame(planned, columns=["method", "seed", "config"])
+    wanted = wanted[~wanted["config"].map(lambda config: config.key).duplicated()]  # several rows may share a run
     all_ours = find_runs([*wanted["config"]], [recorded])
-    yours = wanted.assign(run=find_runs([*wanted["config"]], [folder]), ours=all_ours).dropna()
-    if yours.empty:
+    if (runs := wanted.assign(run=find_runs([*wanted["config"]], [folder]), ours=all_ours).dropna()).empty:
         return None
-    seeds = pd.DataFrame({"seed": sorted({*_RECORDED_SEEDS, *yours["seed"]})})
-    ours = yours.drop_duplicates("method")[["method", "config"]].merge(seeds, "cross")
-    ours["run"] = find_runs([row.config.but(seed=row.seed) for row in ours.itertuples()], [recorded])
-    ours = ours.dropna().assign(method=lambda ours: "recorded " + ours["method"], hidden=True, baseline="")
-    yours = yours.assign(hidden=False, baseline="recorded " + yours["method"])
+    quantity, seeds = Quantity.of(runs["run"]), sorted({*_RECORDED_SEEDS, *runs["seed"]})
 
-    runs, quantity = pd.concat([yours, ours], ignore_index=True), Quantity.of(yours["run"])
-    runs["diverged"] = [run.has_diverged[-1] for run in runs["run"]]
-    worst = runs["run"].map(lambda run: quantity.scale * run.final[quantity.columns["worst"]])
-    runs["yours"] = worst.mask(runs["diverged"])
-    pairs = differences(runs, "yours", "baseline")
+    def worst(run: Run) -> float:
+        return math.nan if run.has_diverged[-1] else quantity.scale * run.final[quantity.columns["worst"]]
+
+    runs = runs.assign(yours=runs["run"].map(worst), recorded=runs["ours"].map(worst))
     rows = {}
-    for method, own in pairs.groupby("method"):
-        theirs = runs[runs["method"] == own["baseline"].iloc[0]].set_index("seed")["yours"]
+    for method, own in runs.groupby("method"):
+        found = find_runs([own["config"].iloc[0].but(seed=seed) for seed in seeds], [recorded])
+        ours = pd.Series([worst(run) for run in found if run])
+        difference, bound = (own["yours"] - own["recorded"]).mean(skipna=False), scatter(ours, len(own))
+        verdict = "not measured" if len(ours) < 2 else "yes" if abs(difference) <= bound else "NO"
+        verdict = "diverged" if math.isnan(difference) or ours.hasnans else verdict
+        rows[method] = {"difference": difference, "scatter": bound, "within it": verdict}
         # Our early records have no hash of their data, so our other runs of the experiment stand in for them.
-        is_other = bool(data_conflict([*filter(None, all_ours), *own["run"]]))
-        difference, bound = own["value"].mean(skipna=False), scatter(theirs, len(own))
-        verdict = "not measured" if len(theirs) < 2 else "yes" if abs(difference) <= bound else "NO"
-        verdict = "diverged" if math.isnan(difference) or theirs.hasnans else verdict
-        rows[method] = {"recorded": theirs[own["seed"]].mean(skipna=False), "within it": "other data"}
-        rows[method] |= {} if is_other else {"difference": difference, "scatter": bound, "within it": verdict}
-    runs = runs.join(pd.DataFrame.from_dict(rows, orient="index"), on="method")
+        if data_conflict([*filter(None, all_ours), *own["run"]]):
+            rows[method] = {"within it": "other data"}
+    runs = runs.assign(diverged=runs["yours"].isna()).join(pd.DataFrame.from_dict(rows, orient="index"), on="method")
     forms = {"yours": "{:.2f}", "recorded": "{:.2f}", "difference": "{:+z.2f}", "scatter": "±{:.2f}", "within it": "{}"}
     caption = _CAPTION.format(metric=quantity.label) + _OTHER_DATA * int(runs["within it"].eq("other data").any())
     measures = [Measure(name, name, form=form) for name, form in forms.items()]

@@ -1,14 +1,18 @@
-"""Find the runs that an argument of ``compare`` selects, as rows with one configuration each and distinct labels."""
+"""Find the runs that an argument of ``compare`` selects, and make their log.
+
+A selection is a DataFrame with a row for each configuration, as ``rows_of`` returns it.
+"""
 
 import json
 import os
 import re
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
+from collections import Counter
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from os.path import expanduser
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pandas as pd
 
@@ -22,16 +26,19 @@ from aldsgd.records.labels import (
     varying_fields,
     with_edits,
 )
+from aldsgd.records.listings import all_lists, read_experiment
 from aldsgd.records.packed import instead
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
-from aldsgd.support.statistics import by_seed
+from aldsgd.tables.curves import Quantity
 from aldsgd.tables.headings import shown_label
 from aldsgd.tables.run_log import make_log
-from baselines.discovery import label_of
+from aldsgd.tables.words import symbol
+from baselines.discovery import METHODS, label_of
+from experiments.report.external_logs import ForeignRun, external_runs, unfinished_runs
 from experiments.report.study_table import REFERENCE
 from experiments.running.configuration import DEFAULTS
 from experiments.running.outdated import lost_its_defaults
@@ -44,27 +51,6 @@ BETWEEN_FIELDS = r",(?=\s*\w+=)"
 KEY = re.compile(r"(?:[^=]*-)?([0-9a-f]{12})(?:\.csv|\.json)?")
 #: The defaults as a record holds them, with lists in place of tuples.
 STORED_DEFAULTS = json.loads(json.dumps(DEFAULTS))
-
-
-class Selection(NamedTuple):
-    """The runs of one configuration, by seed."""
-
-    label: str
-    runs: Mapping[int, Run]
-
-    @property
-    def first(self) -> Run:
-        return next(iter(self.runs.values()))
-
-    @property
-    def record(self) -> Record:
-        return self.first.config
-
-
-def log_of(rows: Iterable[Selection]) -> pd.DataFrame:
-    """Return the full log of selections with distinct labels."""
-    entries = [({"method": shown_label(row.label)}, run) for row in rows for run in row.runs.values()]
-    return make_log(entries, full=True)
 
 
 @dataclass(frozen=True)
@@ -121,21 +107,21 @@ class Query:
             if all(run.config.get(name, STORED_DEFAULTS.get(name)) == value for name, value in wanted)
         ]
 
-    def row_in(self, folder: Path) -> Selection:
+    def row_in(self, folder: Path) -> pd.DataFrame:
         """Return the runs that fit. Raises ConfigError unless they have one configuration, apart from its code."""
         rows = rows_of(self.runs_in(folder))
-        if not rows:
+        if rows.empty:
             advice = "name a key, fields such as method=dpsgd, a method as tables call it, such as D-PSGD, or a folder"
             raise ConfigError(f"no complete run in {folder} fits {self.wanted!r}; {instead(folder, advice)}")
-        if len(rows) > 1 and all(map(_is_version, varying_fields(row.record for row in rows))):
-            rows = [max(distinct(rows), key=lambda row: (_is_on_disk(row), _recorded_at(row)))]
-        if len(rows) > 1:
-            names = sorted(varying_fields(row.record for row in rows), key=lambda name: (_is_version(name), name))
-            example = ",".join(f"{name}={json.dumps(rows[0].record.get(name))}" for name in names[:3])
+        if len(rows) == 1:
+            return rows
+        names = sorted(varying_fields(rows["config"]), key=lambda name: (_is_version(name), name))
+        if not all(map(_is_version, names)):
+            example = ",".join(f"{name}={json.dumps(rows['config'][0].get(name))}" for name in names[:3])
             raise ConfigError(
                 f"{self.wanted!r} fits runs that differ in {', '.join(names[:6])}; add fields, such as {example}"
             )
-        return rows[0]._replace(label=self.name or rows[0].label)
+        return distinct(rows).assign(on_disk=rows["runs"].map(_is_on_disk)).sort_values(["on_disk", "recorded"]).tail(1)
 
 
 def parse_fields(text: str) -> dict[str, Any]:
@@ -157,107 +143,136 @@ def _label(run: Run) -> str:
     return f"{label_of(run)} without its defaults" if lost_its_defaults(run) else label_of(run)
 
 
-def rows_of(runs: Iterable[Run]) -> list[Selection]:
-    """Return a row for each configuration, labelled with its method."""
-    rows = []
+def rows_of(runs: Iterable[Run]) -> pd.DataFrame:
+    """Return a row for each configuration, with its ``runs`` and ``config``, and when it was last ``recorded``.
+
+    Its ``label`` names the method, and is followed by the ``mark``. D-PSGD comes first, then its variants and the other
+    methods. Within a method, smaller settings and older code lead. The trials of a search, which are evaluated on
+    held-out training samples, come after these, and the foreign runs last.
+    """
+    rows, places = [], []
     for group in by_configuration(runs):
-        by_seeds = by_seed((run.config.get("seed", 0), run) for run in group)
-        rows.append(Selection(with_edits(_label(group[0]), group[0].config), by_seeds))
-    return rows
+        first, recorded = group[0], max(run.file.stat().st_mtime_ns for run in group)
+        config, variant, is_foreign = first.config, label_of(first), isinstance(first, ForeignRun)
+        words = (first.name, first.mark) if isinstance(first, ForeignRun) else (with_edits(_label(first), config), "")
+        rows.append((*words, group, config, recorded))
+        numbers = [(name, value) for name, value in sorted(config.items()) if isinstance(value, int | float)]
+        method = variant.partition(",")[0] != REFERENCE, variant != REFERENCE, variant, "edits" in config
+        age = recorded if any(map(_is_version, config)) else 0
+        places.append((is_foreign, bool(config.get("validation")), method, numbers, age))
+    frame = pd.DataFrame(rows, columns=["label", "mark", "runs", "config", "recorded"])
+    return frame.take(sorted(frame.index, key=places.__getitem__))
 
 
 def _is_version(field: str) -> bool:
     return field == "edits" or field.endswith("_source")
 
 
-def _recorded_at(row: Selection) -> int:
-    return max(run.file.stat().st_mtime_ns for run in row.runs.values())
+def _is_on_disk(runs: list[Run]) -> bool:
+    """Return whether the code that some runs were trained with is the code on disk."""
+    return is_of_code_on_disk(runs[0], RunStore(runs[0].file.parent.parent))
 
 
-def _is_on_disk(row: Selection) -> bool:
-    """Return whether the code that a row was trained with is the code on disk."""
-    return is_of_code_on_disk(row.first, RunStore(row.first.file.parent.parent))
+def _with_folders(rows: pd.DataFrame) -> list[str]:
+    """Return the marked labels. That of a foreign run follows as many folders as it takes to distinguish it."""
+    paths = [
+        (*(run.file.parent.parts[1:] if isinstance(run, ForeignRun) else ()), label)
+        for label, (run, *_) in zip(rows["label"] + rows["mark"], rows["runs"], strict=True)
+    ]
+    ends = Counter(path[start:] for path in set(paths) for start in range(len(path)))
+    return ["/".join(next((path[-n:] for n in range(1, len(path)) if ends[path[-n:]] == 1), path)) for path in paths]
 
 
-def distinct(rows: Sequence[Selection]) -> list[Selection]:
+def distinct(rows: pd.DataFrame) -> pd.DataFrame:
     """Return the rows with labels that all differ. Of several versions, they mark that on disk, or the newest."""
-    labels = distinct_labels([row.label for row in rows], [row.record for row in rows])
-    versions: dict[str, dict[int, int]] = {}
-    for i, row in enumerate(rows):
-        if any(_is_version(name) and describe_field(row.record, name) in labels[i] for name in row.record):
-            settings = key({name: value for name, value in row.record.items() if not _is_version(name)} | {"seed": 0})
-            versions.setdefault(settings, {})[i] = _recorded_at(row)
-    for times in versions.values():
-        marks, newest = dict[int, str](), max(times.values())
-        if on_disk := [i for i in times if len(times) > 1 and _is_on_disk(rows[i])]:
-            marks = {i: "on disk" if i in on_disk else "not on disk" for i in times}
-        elif min(times.values()) < newest:
-            marks = {i: "newest" if time == newest else "older" for i, time in times.items()}
-        for i, mark in marks.items():
-            labels[i] = re.sub(r", (older|newest|(not )?on disk)$", "", labels[i]) + f", {mark}"
-    return [row._replace(label=label) for row, label in zip(rows, numbered(labels), strict=True)]
+    labels = distinct_labels(_with_folders(rows), [*rows["config"]])
+    versions: dict[str, list[int]] = {}
+    for i, config in enumerate(rows["config"]):
+        if any(_is_version(name) and describe_field(config, name) in labels[i] for name in config):
+            settings = {name: value for name, value in config.items() if not _is_version(name)}
+            versions.setdefault(key(settings | {"seed": 0}), []).append(i)
+    for places in (places for places in versions.values() if len(places) > 1):
+        on_disk, times = rows["runs"].iloc[places].map(_is_on_disk), rows["recorded"].iloc[places]
+        if on_disk.any():
+            marks = on_disk.map({True: ", on disk", False: ", not on disk"})
+        else:
+            marks = (times == times.max()).map({True: ", newest" * (times.nunique() > 1), False: ", older"})
+        for i, mark in zip(places, marks, strict=True):
+            labels[i] = re.sub(r", (older|newest|(not )?on disk)$", "", labels[i]) + mark
+    return rows.assign(label=numbered(labels), mark="")
 
 
-def baseline_first(rows: Iterable[Selection]) -> list[Selection]:
-    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings and older code lead.
-
-    The trials of a search, which are evaluated on held-out training samples, come after all other runs.
-    """
-
-    def place(row: Selection) -> tuple:
-        numbers = [(name, value) for name, value in sorted(row.record.items()) if isinstance(value, int | float)]
-        variant, is_trial = label_of(row.first), bool(row.record.get("validation"))
-        is_other = variant.partition(",")[0] != REFERENCE
-        age = _recorded_at(row) if any(map(_is_version, row.record)) else 0
-        return is_trial, is_other, variant != REFERENCE, variant, "edits" in row.record, numbers, age
-
-    return sorted(rows, key=place)
+def log_of(rows: pd.DataFrame) -> pd.DataFrame:
+    """Return the full log of a selection, in which each configuration is a ``method``."""
+    entries = [({"method": shown_label(row.label)}, run) for row in distinct(rows).itertuples() for run in row.runs]
+    return make_log(entries, full=True)
 
 
-def latest(folder: Path) -> list[Selection]:
+def latest(folder: Path) -> pd.DataFrame:
     """Return the runs with the newest one's settings, or else its own runs of another length, rate or model code."""
-    rows = sorted(rows_of(RunStore(folder).runs()), key=_recorded_at)
-    if not rows:
+    rows = rows_of(RunStore(folder).runs())
+    if rows.empty:
         train = f"train more first, such as {call('run', '--method', 'dpsgd', results=folder)}"
         raise ConfigError(f"{folder} has no complete run: {instead(folder, train)}")
-    by_preference = sorted(rows, key=lambda row: "edits" in row.record and _is_on_disk(row))
-    newest, edits = rows[-1].record, {row.record.get("method"): row.record.get("edits") for row in by_preference}
-    current = [row for row in rows if row.record.get("edits") in (None, edits[row.record.get("method")])]
-    similar = [row for row in current if is_comparable(row.record, newest)]
+    by_age = rows.sort_index().sort_values("recorded", kind="stable")
+    by_preference = sorted(by_age.itertuples(), key=lambda row: "edits" in row.config and _is_on_disk(row.runs))
+    edits = {row.config.get("method"): row.config.get("edits") for row in by_preference}
+    current = by_age[[config.get("edits") in (None, edits[config.get("method")]) for config in by_age["config"]]]
+    newest, conditions = by_age["runs"].iloc[-1][0], current["config"].map(_condition)
+    wanted = _condition(newest.config)
+    similar = current.index[[agree(each, wanted) for each in conditions]]
     if len(similar) == 1:
-        changes = [varying_fields(map(_condition, (row.record, newest))) for row in current]
-        variant = label_of(rows[-1].first)
-        own = [(row, names) for row, names in zip(current, changes, strict=True) if label_of(row.first) == variant]
-        varied = next((names for _, names in reversed(own) if names in ({"epochs"}, {"lr"}, {"model_source"})), set())
-        similar = [row for row, names in own if names <= varied]
+        own = conditions[[label_of(runs[0]) == label_of(newest) for runs in current["runs"]]]
+        changes = own.map(lambda each: varying_fields([each, wanted]))
+        varied = next((names for names in changes[::-1] if names in ({"epochs"}, {"lr"}, {"model_source"})), set())
+        similar = changes.index[changes.map(varied.issuperset)]
     if left_out := len(rows) - len(similar):
         warnings.warn(
             f"left out: {amount(left_out, 'configuration')} with other settings; name the folder to compare all",
             stacklevel=2,
         )
-    return distinct(baseline_first(similar))
+    return rows[rows.index.isin(similar)]
 
 
-def is_comparable(one: Record, other: Record) -> bool:
-    """Return whether two configurations differ only in their methods and seeds."""
-    return agree(_condition(one), _condition(other))
+def unlisted_runs(folder: Path) -> list[Run]:
+    """Return the complete runs that no experiment lists: those of ``experiments.run``, or with changed settings."""
+    listings = (read_experiment(folder, f"{name}.{preset}") for name, preset in all_lists(folder))
+    listed, store = {entry["key"] for listing in listings for entry in listing["runs"]}, RunStore(folder)
+    return sorted(store.found(store.stored_keys() - listed).values(), key=lambda run: run.stem)
 
 
-def other_differences(rows: Sequence[Selection]) -> list[str]:
-    """Return for each row the settings in which it differs from others, unless its label or its method says so."""
+def logs_outside_experiments(folder: Path, shown: Collection[str] = ()) -> dict[str, pd.DataFrame]:
+    """Return for each metric the log of what a folder holds beside its experiments and the runs with keys ``shown``."""
+    runs = [run for run in unlisted_runs(folder) if run.key not in shown]
+    if (rows := rows_of([*runs, *unfinished_runs(folder), *external_runs(folder)])).empty:
+        return {}
+    rows = distinct(rows.assign(label=rows["label"] + rows["config"].map(_describe_changed_options)))
+    metrics = rows.groupby([Quantity.of(runs).label for runs in rows["runs"]], sort=False)
+    return {str(metric): log for metric, own in metrics if len(log := log_of(own))}
+
+
+def _describe_changed_options(config: Record) -> str:
+    """Return the method's numeric options that differ from their defaults, as the end of a label."""
+    method = METHODS.get(config.get("method", ""))
+    return "".join(
+        f", {symbol(name)} {config[name]:g}"
+        for name, default in (method.defaults if method else {}).items()
+        if isinstance(config.get(name), int | float) and config[name] != default
+    )
+
+
+def other_differences(labels: Iterable[str], records: Collection[Record]) -> list[str]:
+    """Return for each record the settings in which it differs from others, unless its label or its method says so."""
     settings = []
-    for row in rows:
-        config, ignored = _condition(row.record), own_fields(row.record) | {"seed"}
+    for record in records:
+        config, ignored = _condition(record), own_fields(record) | {"seed"}
         ignored |= set() if config.get("graph") else {name for name in config if name.startswith("graph")}
         settings.append({name: value for name, value in config.items() if name not in ignored})
-    values: dict[str, set[str]] = {}
-    for config in settings:
-        for name, value in config.items():
-            values.setdefault(name, set()).add(repr(value))
+    counts = pd.DataFrame([{name: repr(value) for name, value in config.items()} for config in settings]).nunique()
     descriptions = []
-    for row, config in zip(rows, settings, strict=True):
-        texts = [describe_field(config, name) for name in row.record if name in config and len(values[name]) > 1]
-        descriptions.append("; ".join(text for text in texts if text not in row.label))
+    for label, record, config in zip(labels, records, settings, strict=True):
+        texts = [describe_field(config, name) for name in record if name in config and counts[name] > 1]
+        descriptions.append("; ".join(text for text in texts if text not in label))
     return descriptions
 
 

@@ -67,12 +67,12 @@ def main(session: Session) -> None:
     add_style_options(p)
     options = p.parse_args()
     from aldsgd.plots import sheets
-    from experiments.cli.comparing import find_sources, show  # with matplotlib only now, so that --help is quick
+    from experiments.cli.comparing import find_log, show  # with matplotlib only now, so that --help is quick
 
     if options.out is not None:
         check_folder(output_folder(options.out, PAGE_WIDTH), options.out, "out")
     with sheets.requested(options.figure_width, options.figure_style) as options.width:
-        show(find_sources(options.runs, options.results, options.metric), options)
+        show(find_log(options.runs, options.results, options.metric), options)
 
 
 if __name__ == "__main__":

@@ -23,12 +23,12 @@ from aldsgd.tables.layouts import numbered_title
 from experiments.report.claim_verdicts import finding
 from experiments.report.layouts import join_tables
 from experiments.report.paper.full_size import ANNOUNCED
+from experiments.report.selections import logs_outside_experiments
 from experiments.study.catalogue import folder_logs
 from experiments.study.changed import changed_experiments
 from figures.page import explorer
 from figures.page.folder import INDEX, replace_page
 from figures.page.sections import PLACEHOLDER, Section, Writer
-from figures.worker_curves import logs_outside_experiments
 
 _README = Path(__file__).parents[2] / "README.md"
 
@@ -103,8 +103,7 @@ def _build(results: Path, out: Path, width: float) -> list[Path]:
     writer = Writer(results, out, width, with_answers=is_ours)
     changed = [] if is_ours else [*filter(None, map(writer.changed_section, changed_experiments(results)))]
     sections = [*_study_sections(writer, _keys_of(changed)), *changed]
-    logs = [] if is_ours else logs_outside_experiments(results, _keys_of(sections))
-    if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
+    if not is_ours and (logs := logs_outside_experiments(results, _keys_of(sections))):
         sections.append(writer.runs_section(logs))
     if not sections:
         raise MissingRuns(f"{results} has no run to show: train one first, or name another folder with --results")

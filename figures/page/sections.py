@@ -3,7 +3,7 @@
 import io
 import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import NamedTuple
@@ -25,17 +25,17 @@ from aldsgd.tables.layouts import to_csv
 from aldsgd.tables.setting import DIGITS, SCALES
 from aldsgd.tables.words import without_folder
 from experiments.report.claim_verdicts import QUESTIONS
+from experiments.report.comparison import worker_table
 from experiments.report.effect import effect_name, effect_table
 from experiments.report.missing import warn_of_missing_runs
 from experiments.report.paper.full_size_curves import curves_table, describe_missing_curves
-from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_log, study_named
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from figures import effect
 from figures.catalogue import plot_function, save_figures
 from figures.page.folder import ASSETS
-from figures.worker_curves import draw_logs
+from figures.worker_curves import draw_workers
 
 #: Stands in a command for the folders that the page does not reveal.
 PLACEHOLDER = "PATH/TO"
@@ -233,13 +233,13 @@ class Writer:
             parts.append(self._log_part(experiment.name, log, study.table(log), command, figures))
         return Section(experiment.title, parts) if parts else None
 
-    def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
+    def runs_section(self, logs: Mapping[str, pd.DataFrame]) -> Section:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""
-        parts, notes = [], [DIGITS] if any(log.dataset == "digits" for log in logs) else []
-        for number, quantity in enumerate(dict.fromkeys(log.quantity for log in logs), start=1):
-            name, alike = "other_runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
-            table = final_table(alike, title=f"Other runs: {quantity}")
-            figures = draw_logs(alike[:_MOST_DRAWN], self.out / name, self.width)
+        parts, notes = [], [DIGITS] if any(log["dataset"].eq("digits").any() for log in logs.values()) else []
+        for number, (quantity, log) in enumerate(logs.items(), start=1):
+            name, alike = "other_runs" + f".{number}" * (number > 1), log["method"].unique()
+            table = worker_table(log, title=f"Other runs: {quantity}")
+            figures = draw_workers([log[log["method"].isin(alike[:_MOST_DRAWN])]], self.out / name, self.width)
             if len(alike) > _MOST_DRAWN:
                 notes.append(
                     f"The figures show the {quantity} of the first {_MOST_DRAWN} of {len(alike)} configurations. The "

@@ -2,6 +2,7 @@
 
 import cProfile
 import os
+import re
 from io import StringIO
 from pathlib import Path
 
@@ -14,14 +15,15 @@ from aldsgd.plots import style
 from aldsgd.plots.curves import MOST_LOOKS
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.tables.curves import Quantity, Summary, common_end, spent, value_at
+from aldsgd.tables.curves import Quantity, Summary, curves_of, spent
 from experiments.cli import comparing
-from experiments.report.comparison import compared
-from experiments.report.selections import distinct, latest, log_of, parse_fields
+from experiments.report import comparison
+from experiments.report.selections import distinct, latest, log_of, parse_fields, rows_of
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
 from figures.compare import plot
 from tests.helpers.calling import call
+from tests.helpers.made_up_runs import write_curve
 from tests.helpers.pretended_runs import run_of
 from tests.helpers.stored_runs import select
 
@@ -32,8 +34,31 @@ def runs_of(selections):
     return [run for each in selections for run in each.runs.values()]
 
 
+def log_from(selections):
+    return log_of(pd.concat(rows_of(each.runs.values()).assign(label=each.label) for each in selections))
+
+
+def compared(selections, *arguments, **options):
+    return comparison.compared(log_from(selections), *arguments, **options)
+
+
 def figure_of(selections):
-    return style.make(plot, log_of(distinct(selections)))
+    return style.make(plot, log_from(selections))
+
+
+def labels_of_latest(folder):
+    return distinct(latest(Path(folder)))["label"].tolist()
+
+
+def common_end(selections, axis):
+    return float(re.search(r" at ([\d,.]+) ", compared(selections, axis).caption)[1].replace(",", ""))
+
+
+def value_at(run, epoch):
+    """Return the mean worker's accuracy, from 0 to 1."""
+    quantity = Quantity.of([run])
+    values = Summary().of(curves_of(log_of(rows_of([run])), quantity), quantity, epoch)
+    return values.xs("mean", level="worker").item() / 100
 
 
 def write(root, method, seeds, metrics=("accuracy",), slope=1.0, more=0.0, extra=None, tested=(1, 2, 3), **changes):
@@ -78,7 +103,7 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
             "time": lambda f: f["modelled_compute_s"] + f["modelled_communication_s"]}[axis]  # fmt: skip
     frames = [frame(store, method="dpsgd", graph="ring"), frame(store, method="my.module:Mine")]
     end = min(cost(f).max() for f in frames)
-    assert common_end(runs_of([plain, mine]), axis) == end
+    assert common_end([plain, mine], axis) == end
     values = []
     for f in frames:
         values.append([np.interp(end, cost(own), own["worst_accuracy"]) for _, own in f.groupby("seed")])
@@ -90,9 +115,9 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
 
 def test_runs_in_virtual_time_end_together(tmp_path):
     seconds, computing = 0.84, 0.28875
-    row = {"modelled_compute_s": computing, "modelled_communication_s": seconds - computing}
-    assert spent(run_of([row]), "time") != seconds
-    assert spent(run_of([row | {"virtual_s": seconds}]), "time") == seconds
+    row = {"modelled_compute_s": computing, "modelled_communication_s": seconds - computing, "run": run_of([])}
+    log = pd.DataFrame([row | {"key": "a"}, row | {"key": "b", "virtual_s": seconds}])
+    assert (spent(log, "time") == seconds).tolist() == [False, True]
     for method, real in (("dpsgd", None), ("adpsgd", True)):
         write(tmp_path, method, range(2), real=real)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "adpsgd")]
@@ -103,8 +128,9 @@ def test_runs_in_virtual_time_end_together(tmp_path):
 def test_a_value_lies_on_the_line_between_two_tests(store):
     run = select(store, "method=dpsgd,graph=ring").runs[0]
     rows = run.network["mean_accuracy"]
-    assert value_at(run, "mean_accuracy", "epochs", 2.5) == pytest.approx((rows[1] + rows[2]) / 2)
-    assert np.isnan(value_at(run, "mean_accuracy", "epochs", 0.5))
+    assert value_at(run, 2.5) == pytest.approx((rows[1] + rows[2]) / 2)
+    with pytest.raises(ConfigError, match="must be from 1 to 3"):
+        compared([select(store, "method=dpsgd,graph=ring")], until=0.5)
 
 
 def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
@@ -115,14 +141,14 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
         run = select(tmp_path, f"method={method}").runs[0]
         mean = run.network["mean_accuracy"]
         assert list(run.curve["epoch"]) == [1, 2]
-        assert value_at(run, "mean_accuracy", "epochs", 2.5) == mean[1]
-        assert value_at(run, "mean_accuracy", "epochs", 3) == mean[2]
+        assert value_at(run, 2.5) == pytest.approx(mean[1])
+        assert value_at(run, 3) == pytest.approx(mean[2])
     assert len(select(tmp_path, "method=whole").runs[0].curve) == 3  # the part is all
     ends = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
-    assert common_end(runs_of(ends), "epochs") == 3
+    assert common_end(ends, "epochs") == 3
     write(tmp_path, "late", range(2), slope=0.5)
-    assert common_end(runs_of([ends[0], select(tmp_path, "method=late")]), "bytes") == 1500
-    assert common_end(runs_of([ends[0], select(tmp_path, "method=whole")]), "bytes") == 3000
+    assert common_end([ends[0], select(tmp_path, "method=late")], "bytes") == 1500
+    assert common_end([ends[0], select(tmp_path, "method=whole")], "bytes") == 3000
 
 
 def test_no_curve_joins_tests_on_different_samples(tmp_path):
@@ -146,7 +172,7 @@ def test_a_single_test_is_its_own_curve(tmp_path):
         write(tmp_path, method, range(2), interim_images=200, epochs=epochs, tested=range(1, epochs + 1))
     once, often = (select(tmp_path, f"method={method}") for method in ("dpsgd", "single"))
     assert list(once.runs[0].curve["epoch"]) == [1] and list(often.runs[0].curve["epoch"]) == [1, 2]
-    assert common_end(runs_of([once, often]), "epochs") == 1
+    assert common_end([once, often], "epochs") == 1
     assert len(figure_of([once, often]).axes) == 3
 
 
@@ -227,12 +253,11 @@ def test_a_run_says_which_way_its_metric_points_even_where_workers_are_alike(tmp
     assert not recorded.higher_is_better("rmse") and older.higher_is_better("rmse")
 
 
-def test_a_run_that_ends_in_nan_shows_no_earlier_value():
+def test_a_run_that_ends_in_nan_shows_no_earlier_value(tmp_path):
     means = enumerate([0.3, 0.5, np.nan], start=1)
-    run = run_of(
-        [{"epoch": epoch, "mean_accuracy": mean, "test_accuracy": None, "train_loss": 1} for epoch, mean in means]
-    )
-    assert np.isnan(value_at(run, "mean_accuracy", "epochs", 3))
+    rows = [{"epoch": epoch, "worst_accuracy": mean, "mean_accuracy": mean} for epoch, mean in means]
+    write_curve(tmp_path, BASE | {"method": "dpsgd", "seed": 0}, rows)
+    assert np.isnan(value_at(*RunStore(tmp_path).runs(), 3))
 
 
 def test_the_command_prints_a_table_and_draws(store, tmp_path):
@@ -279,12 +304,12 @@ def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path
     write("my_results", "single", range(2))
     assert "| no exchange " in call(compare).out
     write("my_results", "single", range(2), lr=0.5)
-    names = [selection.label for selection in latest(Path("my_results"))]
+    names = labels_of_latest("my_results")
     assert names == ["no exchange, lr 0.1", "no exchange, lr 0.5"]
     write("my_results", "dpsgd", range(2))
     with pytest.warns(UserWarning, match="left out: 1 configuration"):
         rows = latest(Path("my_results"))
-    assert [(row.label, row.record["lr"]) for row in rows] == [("D-PSGD", 0.1), ("no exchange", 0.1)]
+    assert [(row.label, row.config["lr"]) for row in rows.itertuples()] == [("D-PSGD", 0.1), ("no exchange", 0.1)]
     for method in ("single", "dpsgd"):
         write("my_results", method, range(2), batch=4)
     ended = call(compare)
@@ -318,7 +343,7 @@ def test_an_edit_that_a_later_run_does_not_have_is_left_out(tmp_path):
     edited = {"method": "single", "edits": ["aldsgd/al_dsgd.py:0123456789abcdef"]}
     write_in_order(tmp_path, edited, {"method": "single"}, {"method": "dpsgd"})
     with pytest.warns(UserWarning, match="left out: 1 configuration"):
-        assert [row.label for row in latest(tmp_path)] == ["D-PSGD", "no exchange"]
+        assert labels_of_latest(tmp_path) == ["D-PSGD", "no exchange"]
 
 
 @pytest.mark.parametrize("versions", ["abc", "cab"])
@@ -332,7 +357,7 @@ def test_of_several_versions_of_a_method_the_newest_is_selected_and_marked(tmp_p
 def test_every_curve_has_a_colour_of_its_own_or_is_counted_in_the_legend(tmp_path):
     for number in range(MOST_LOOKS + 3):
         write(tmp_path, "dpsgd", [0], lr=(number + 1) / 100)
-    (legend,) = figure_of(latest(tmp_path)).legends
+    (legend,) = style.make(plot, log_of(latest(tmp_path))).legends
     assert len({line.get_color() for line in legend.get_lines()}) == len(legend.get_lines()) == 9
     assert legend.get_texts()[-1].get_text() == f"{MOST_LOOKS + 3 - 8} other runs"
 
@@ -381,7 +406,7 @@ def test_what_changes_no_number_of_a_model_names_no_run_that_another_field_tells
     write(tmp_path, "dpsgd", range(2), lr=0.2, model="mlp", batchnorm="augmented")
     table = compared([select(tmp_path, "lr=0.1"), select(tmp_path, "lr=0.2")])
     assert list(table.rows["runs"]) == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]
-    assert [one.label for one in latest(tmp_path)] == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]  # one condition
+    assert labels_of_latest(tmp_path) == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]  # one condition
     table = compared([select(tmp_path, "recorded@lr=0.1"), select(tmp_path, "changed@lr=0.2")])
     assert list(table.rows["runs"]) == ["recorded (lr 0.1)", "changed (lr 0.2)"]
 
@@ -402,7 +427,7 @@ def test_a_figure_tells_curves_apart_and_names_what_it_cannot_draw(tmp_path):
 def test_a_method_without_a_graph_stands_beside_gossip(tmp_path):
     for method, graph in (("dpsgd", "ring"), ("async_server", None)):
         write(tmp_path, method, range(2), graph=graph)
-    assert [selection.label for selection in latest(tmp_path)] == ["D-PSGD", "asynchronous server"]
+    assert labels_of_latest(tmp_path) == ["D-PSGD", "asynchronous server"]
 
 
 def test_runs_are_compared_where_they_are_asked_to_be(store):
@@ -422,7 +447,7 @@ def test_versions_of_code_are_told_apart_without_importing_it(tmp_path, monkeypa
     edited = {"method": "dpsgd", "edits": ["aldsgd/method/step.py:abcdef0123"]}
     versions = [{"method": "sent:Theirs", "method_source": text} for text in ("0123456789abcdef", "fedcba9876543210")]
     write_in_order(Path("my_results"), {"method": "dpsgd_cwa"}, {"method": "dpsgd"}, edited, *versions)
-    labels = [row.label for row in latest(Path("my_results"))]
+    labels = labels_of_latest("my_results")
     assert labels[:3] == ["D-PSGD", "D-PSGD, edited step.py (abcdef)", "D-PSGD, combine while adapting"]
     assert labels[3:] == ["Theirs, method version 012345, older", "Theirs, method version fedcba, newest"]
     assert call(compare, "my_results").code == 0 and not Path("imported").exists()
@@ -518,7 +543,7 @@ def test_the_work_grows_linearly_with_the_configurations(tmp_path, monkeypatch):
         for number in range(count):
             write(tmp_path / str(count), "dpsgd", [0], lr=(number + 1) / 100)
         with cProfile.Profile() as profile:
-            assert len(compared(latest(tmp_path / str(count))).rows) == count
+            assert len(comparison.compared(log_of(latest(tmp_path / str(count)))).rows) == count
         calls.append(sum(entry.callcount for entry in profile.getstats()))
     assert calls[2] < 4.4 * calls[1]
 

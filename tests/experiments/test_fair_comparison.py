@@ -252,6 +252,31 @@ def test_the_main_table_can_have_the_bytes_beside_each_problem(tmp_path):
     assert ["MB sent" in table.for_one_column().rows for table in tables] == [False, True]
 
 
+def test_the_bytes_stand_beside_the_accuracy_and_the_best_of_each_column_is_marked(tmp_path):
+    small = "--graph ring --workers 4 --model logistic --epochs 1 --train-images 200 --jobs 1 --quiet"
+    search = "--methods dpsgd matcha --dirichlet-alpha 5 50 --lr 0.01 0.3 --tuning-seeds 7 --seeds 0"
+    ended = call(run, *f"{small} {search} --with-bytes --results".split(), tmp_path)
+    assert ended.code == 0, ended.err
+    lines = [line for line in ended.out.partition("Tuned methods")[2].splitlines() if line.startswith("|")]
+    head, _, dpsgd, matcha = ([cell.strip() for cell in line.split("|")[1:-1]] for line in lines[:4])
+    assert head == ["method", "Dir(5)", "Dir(5), MB sent", "Dir(50)", "Dir(50), MB sent"]
+    final = {
+        (each.config["method"], each.config["dirichlet_alpha"]): each.final
+        for each in RunStore(tmp_path).runs()
+        if each.config["seed"] == 0
+    }
+    for place, alpha in ((1, 5), (3, 50)):
+        ends = [final[method, alpha] for method in ("dpsgd", "matcha")]
+        for row, own, other in zip((dpsgd, matcha), ends, ends[::-1], strict=True):
+            accuracy = f"{100 * own['mean_accuracy']:.2f}" + " (best)" * (own["mean_accuracy"] > other["mean_accuracy"])
+            assert row[place : place + 2] == [
+                accuracy,
+                f"{own['logical_bytes'] / 1e6:.1f}" + " (best)" * (row is matcha),
+            ]
+    (tex,) = tmp_path.glob("tuned_????????.tex")
+    assert "MB sent" in tex.read_text()
+
+
 def test_a_search_of_few_trials_is_described_by_the_values_that_it_tries():
     assert [*describe_spaces(planned("dpsgd", "aldsgd", trials=2))] == [
         "All methods: lr in {0.2, 0.4}.",

@@ -19,7 +19,7 @@ from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
-from experiments.report.external_logs import external_logs
+from experiments.report.external_logs import external_runs
 from experiments.report.rerun import rerun_table
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import is_variant
@@ -252,4 +252,4 @@ def test_settings_between_the_worker_and_the_metric_belong_to_the_name_of_a_run(
     for delay, accuracy in (("0.5", 80), ("2", 70)):
         for worker in range(2):
             (tmp_path / f"dsgd-lr0.1-r{worker}-delay{delay}-parts2-acc.log").write_text(f"50\n{accuracy + worker}\n")
-    assert [log.final["value"].tolist() for log in external_logs(tmp_path)] == [[80, 81], [70, 71]]
+    assert [each.ends("test_accuracy") for each in external_runs(tmp_path)] == [{0: 0.8, 1: 0.81}, {0: 0.7, 1: 0.71}]

@@ -13,8 +13,10 @@ from aldsgd import ConfigError
 from aldsgd.plots import style, widths
 from aldsgd.tables.curves import Summary
 from experiments.convergence import STUDY
-from experiments.report.external_logs import external_logs
-from experiments.report.worker_logs import describe_logs, final_table, read_csv_log
+from experiments.report.comparison import worker_table
+from experiments.report.conditions import describe_each_setting
+from experiments.report.external_logs import external_runs, read_csv_run
+from experiments.report.selections import log_of, rows_of
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
 from figures.all import draw
@@ -55,6 +57,10 @@ def write_unfinished(lines):
     log.with_suffix(".json").unlink()
     log.write_text("".join(log.read_text().splitlines(keepends=True)[:lines]) + "6,6,")
     return log.rename(log.with_suffix(".csv.part"))
+
+
+def external_log(folder, metric=None):
+    return log_of(rows_of(external_runs(Path(folder), metric)))
 
 
 def table_of(*arguments):
@@ -99,8 +105,8 @@ def test_a_run_without_an_evaluation_says_so():
 def test_external_logs_stand_beside_the_main_result_or_the_named_runs(monkeypatch):
     write_external()
     with monkeypatch.context() as patch:
-        patch.setattr("experiments.cli.comparing.draw_logs", lambda *_: [])
-        patch.setattr("experiments.cli.comparing.draw_overlay", lambda *_: [])
+        patch.setattr("experiments.cli.comparing.draw_workers", lambda *_: [])
+        patch.setattr("aldsgd.plots.style.draw", lambda *_: [])
         rows = table_of("theirs")
     assert rows.index[:3].tolist() == [
         "theirs (external)",
@@ -128,7 +134,7 @@ def test_logs_are_compared_at_a_common_epoch_and_overlaid_in_full():
 def test_a_missing_metric_is_answered_with_the_names_that_the_option_takes():
     write_external()
     with pytest.warns(UserWarning, match="one of tacc, test_accuracy, train_loss$"):
-        assert not external_logs(Path("theirs"), "test_loss")
+        assert not external_runs(Path("theirs"), "test_loss")
 
 
 @pytest.mark.parametrize("missing", [0, 3])
@@ -138,9 +144,10 @@ def test_a_missing_worker_is_marked_and_a_shorter_file_ends_the_run(missing):
         path.unlink()
     file_of(5).write_text(file_of(5).read_text()[:-22])  # cut inside the last number
     with pytest.warns(UserWarning) as caught:
-        (log,) = external_logs(Path("theirs"))
-    assert len(caught) == 2 and "only 7 of 8 workers" in log.label
-    assert set(log.final["worker"]) == set(range(8)) - {missing} and final_table([log]).text[1][1:3] == ["2", "50.0"]
+        log = external_log("theirs")
+    name, *cells = worker_table(log).text[1]
+    assert len(caught) == 2 and "only 7 of 8 workers" in name
+    assert set(log["worker"]) == set(range(8)) - {missing} and cells[:2] == ["2", "50.0"]
 
 
 @pytest.mark.filterwarnings("error")
@@ -160,19 +167,19 @@ def test_every_layout_is_read_at_any_depth_under_a_name_of_its_own(workers):
                 np.savetxt(place / name.format(worker), own)
             if not names:
                 (place / f"{worker}.json").write_text(json.dumps(values))
-    logs = external_logs(Path("out"))
-    assert [log.label for log in logs] == [
-        f"{name} (external)" for name in ("out", "ring/a/seed1", "star/a/seed1", "ranks")
-    ]
-    for number, log in enumerate(logs):
-        assert log.final[["value", "train_loss"]].to_numpy().tolist() == [[50 + number, number / 10]] * workers
+    final = external_log("out").query("epoch == 2").groupby("method", sort=False)
+    assert [*final.groups] == [f"{name} (external)" for name in ("out", "ring/a/seed1", "star/a/seed1", "ranks")]
+    for number, (_, own) in enumerate(final):
+        assert (
+            own[["test_accuracy", "train_loss"]].to_numpy().tolist() == [[(50 + number) / 100, number / 10]] * workers
+        )
 
 
 def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
     write_external(run="dsgd-lr1e-05-budget1")
     file_of = write_external()
     file_of(0).write_bytes("20,0\r\n50\r\n80\r\n\r\n".encode("utf-16"))
-    first, second = external_logs(Path())
+    first, second = external_runs(Path())
     assert first.name != second.name and first.rows.equals(second.rows)
 
 
@@ -187,29 +194,39 @@ def test_a_run_that_cannot_be_read_is_named_and_the_others_stay(text, cause):
     for worker in range(8):
         file_of(worker).write_text(text)
     with pytest.warns(UserWarning, match=f"broken is left out: .*{cause}"):
-        (log,) = external_logs(Path("theirs"))
-    assert log.final["value"].min() == 80 and call(compare, "theirs/broken").code == 2
+        (run,) = external_runs(Path("theirs"))
+    assert min(run.ends("test_accuracy").values()) == 0.8 and call(compare, "theirs/broken").code == 2
 
 
 def test_external_logs_have_every_summary_and_metric():
     write_external()(0).write_text("20\n90\n80\n")
-    (log,) = external_logs(Path("theirs"))
+    log = external_log("theirs")
     for summary, expected in (
         (Summary(last=2), [85, 65.5]),
         (Summary(best=True), [90, 81]),
         (Summary(target=81), [2, 3]),
     ):
-        assert [final_table([log], summary).rows[worker][0].value for worker in "01"] == expected
-    assert str(final_table([log], Summary(target=81)).rows["worst"][0]) == "not reached"
+        assert [worker_table(log, summary=summary).rows[worker][0].value for worker in "01"] == expected
+    assert str(worker_table(log, summary=Summary(target=81)).rows["worst"][0]) == "not reached"
     for metric, last in (("train_loss", 0.5), ("tacc", 3)):
-        assert set(external_logs(Path("theirs"), metric)[0].final["value"]) == {last}
+        assert {cell.value for cell in worker_table(external_log("theirs", metric), metric).rows.iloc[0, 2:]} == {last}
 
 
 def test_the_caption_does_not_grow_with_the_logs():
     write_external()
-    (log,) = external_logs(Path("theirs"))
-    logs = [replace(log, name=f"run {number}" * 20, about=f"Setting {number % 30}.") for number in range(200)]
-    assert len(describe_logs(logs)) < 2000
+    (run,) = external_runs(Path("theirs"))
+    runs = [replace(run, meta={"about": f"Setting {number % 30}."}) for number in range(200)]
+    log = pd.DataFrame({"method": [f"run {number}" * 20 for number in range(200)], "run": runs})
+    assert len(describe_each_setting(log)) < 2000
+
+
+def test_an_external_or_unfinished_run_whose_loss_is_nan_shows_no_accuracy():
+    write_external()
+    Path("theirs/dsgd-lr0.4-budget0.5-r2-losses.log").write_text("2\nnan\nnan\n")
+    Path("run.csv.part").write_text(CSV.replace("0.77", "nan"))
+    for log in (external_log("theirs"), log_of(rows_of([read_csv_run(Path("run.csv.part"))]))):
+        name, _, *cells = worker_table(log).text[1]
+        assert name.endswith("(diverged)") and set(cells) == {"diverged"}
 
 
 RESAVED = {
@@ -225,14 +242,14 @@ CSV = "epoch,worker,train_loss,test_accuracy\n1,0,0.75,0.617\n1,1,0.77,0.655\n1,
 @pytest.mark.parametrize("resave", RESAVED.values(), ids=RESAVED)
 def test_a_resaved_csv_has_the_same_numbers(resave):
     Path("run.csv").write_text(resave(CSV))
-    assert read_csv_log(Path("run.csv")).final["value"].tolist() == pytest.approx([61.7, 65.5])
+    assert read_csv_run(Path("run.csv")).ends("test_accuracy") == pytest.approx({0: 0.617, 1: 0.655})
 
 
 @pytest.mark.parametrize("cell", ["", "n/a", "#VALUE!", "61.7"])
 def test_a_cell_that_is_no_accuracy_is_an_error(cell):
     Path("run.csv").write_text(CSV.replace("0.617", cell))
     with pytest.raises(ConfigError, match="line 2|above 1"):
-        read_csv_log(Path("run.csv"))
+        read_csv_run(Path("run.csv"))
 
 
 @pytest.mark.long

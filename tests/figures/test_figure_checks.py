@@ -15,12 +15,11 @@ from matplotlib.text import Annotation
 from aldsgd.plots import palette, style, widths
 from aldsgd.records.listings import write_experiment
 from baselines.discovery import VARIANTS, look
-from experiments.report.selections import log_of
+from experiments.cli.comparing import find_log
 from figures import compare
 from figures.all import SEARCHES, draw, wanted_figures
 from figures.theory import common as theory_common
 from tests.helpers.recorded_tables import network_row, record
-from tests.helpers.stored_runs import select
 
 pytestmark = pytest.mark.long
 
@@ -60,11 +59,11 @@ def drawn() -> dict:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(style, "save", kept)
-        pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
+        pair = find_log([f"method={method},dataset=digits,graphs=1" for method in ("dpsgd", "matcha")], RESULTS)
         for width in (widths.PAGE_WIDTH, widths.COLUMN_WIDTH):
             for function in wanted_figures(RESULTS, None, paper=width == widths.COLUMN_WIDTH):
                 function(RESULTS, Path(), width)
-            style.draw(compare.plot, log_of(pair), Path("compare"), width)
+            style.draw(compare.plot, pair, Path("compare"), width)
     assert len(found) >= 26 + 6
     return found
 

@@ -4,6 +4,7 @@ import math
 import subprocess
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 ROOT = Path(__file__).resolve().parents[2]
 CONFIG = {"dataset": "digits", "method": "dpsgd", "lr": 0.4, "lr_drops": [[100, 0.1]], "augment": False,
@@ -45,8 +46,9 @@ def python(code):
 
 
 def select(folder, text):
-    """Return the runs that a text selects, as the command ``compare`` does."""
-    from experiments.report.selections import Query
+    """Return the label, the configuration and the runs by seed that a text selects in the command ``compare``."""
+    from experiments.cli.comparing import find_log
 
-    query = Query.parse(text)
-    return query.row_in(query.folder or Path(folder))
+    runs = find_log([text], Path(folder)).drop_duplicates("key")
+    by_seed = dict(zip(runs["seed"], runs["run"], strict=True))
+    return SimpleNamespace(label=runs["method"].iloc[0], record=runs["run"].iloc[0].config, runs=by_seed)

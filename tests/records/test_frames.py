@@ -13,8 +13,8 @@ from aldsgd.graphs import ring
 from aldsgd.records.listings import load_experiment
 from aldsgd.records.store import RunStore
 from experiments import run
+from experiments.report.selections import logs_outside_experiments
 from experiments.tools import compare
-from figures.worker_curves import logs_outside_experiments
 from tests.helpers.calling import call
 from tests.helpers.stored_runs import CONFIG, ROOT, record
 
@@ -63,7 +63,7 @@ def test_saved_results_are_paired_with_the_runs_of_a_command(tmp_path):
     ends = read_results(tmp_path).groupby("label")["mean_accuracy"].mean()
     assert table["runs"].tolist() == ["D-PSGD", "mine"] and table["seeds"].tolist() == [2, 2] and not ended.err
     assert table["mean worker, minus D-PSGD, mean"][1] == pytest.approx(100 * (ends["mine"] - ends["dpsgd"]), abs=1e-3)
-    assert {log.label for log in logs_outside_experiments(tmp_path)} == {"D-PSGD", "mine"}
+    assert set(logs_outside_experiments(tmp_path)["test accuracy (%)"]["method"]) == {"D-PSGD", "mine"}
 
 
 def test_runs_on_different_arrays_are_different_configurations(tmp_path, digits):

@@ -13,7 +13,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError
 from experiments.report.comparison import compared
-from experiments.report.selections import rows_of
+from experiments.report.selections import log_of, rows_of
 from experiments.study.log import listed_log
 from experiments.tools.pack import add, pack
 from tests.helpers.permissions import as_ordinary_user
@@ -107,7 +107,7 @@ def test_runs_on_different_data_are_neither_paired_nor_averaged(tmp_path):
     for combine in (
         lambda: load_experiment(tmp_path, "quickstart"),
         lambda: listed_log(tmp_path, "quickstart"),
-        lambda: compared(rows_of(runs)),
+        lambda: compared(log_of(rows_of(runs))),
     ):
         with pytest.raises(ConfigError, match="trained on different data"):
             combine()

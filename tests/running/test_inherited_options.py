@@ -157,7 +157,7 @@ def test_a_run_whose_defaults_were_replaced_is_not_shown_as_the_variant(tmp_path
     for version, label in (("0.10.0", "Preset without its defaults"), ("0.11.0", "Preset")):
         for each in runs:
             each.meta["environment"]["versions"]["aldsgd"] = version
-        assert sorted(row.label for row in rows_of(runs)) == ["Plain", label]
+        assert sorted(rows_of(runs)["label"]) == ["Plain", label]
         assert sum(bool(outdated(each)) for each in runs) == (version == "0.10.0")
 
 
