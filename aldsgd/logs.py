@@ -161,6 +161,13 @@ def with_workers(log: pd.DataFrame) -> pd.DataFrame:
     return final_values(log).join(workers, on=RUN)
 
 
+def subtract(own: pd.Series, other: pd.Series) -> pd.Series:
+    """Return ``own`` minus ``other`` at the labels that both have, such as their seeds."""
+    own, other = own.astype(float).align(other.astype(float), join="inner")
+    # Equal accuracies that were averaged in another order differ by rounding, which t would call significant.
+    return (own - other).mask(np.isclose(own, other, rtol=8 * np.finfo(float).eps, atol=0), 0.0)
+
+
 def paired_gains(
     runs: pd.DataFrame, columns: Sequence[str], over: str = "baseline", by: Sequence[str] = ()
 ) -> pd.DataFrame:
@@ -172,11 +179,7 @@ def paired_gains(
     partners = runs[[*place, "method", "diverged", *columns]].rename(columns={"method": over})
     pairs = runs.merge(partners, on=[*place, over], suffixes=("", " of partner"))
     gains = pairs[runs.columns].assign(diverged=pairs.diverged | pairs["diverged of partner"])
-    for name in columns:
-        own, other = pairs[name].astype(float), pairs[f"{name} of partner"].astype(float)
-        # Equal accuracies that were averaged in another order differ by rounding, which t would call significant.
-        gains[name] = (own - other).mask(np.isclose(own, other, rtol=8 * np.finfo(float).eps, atol=0), 0.0)
-    return gains
+    return gains.assign(**{name: subtract(pairs[name], pairs[f"{name} of partner"]) for name in columns})
 
 
 def gain_rows(runs: pd.DataFrame, over: str, gains: Mapping[str, str] = GAINS) -> pd.DataFrame:

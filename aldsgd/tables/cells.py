@@ -149,9 +149,3 @@ class Estimate(Cell):
 def number(value: float) -> str:
     """Three significant digits, and every digit before the point."""
     return f"{value:.0f}" if 100 <= abs(value) < 1e6 else f"{value:.3g}"
-
-
-def scaled(interval: Interval | None, factor: float) -> Interval | None:
-    if interval is None:
-        return None
-    return Interval(factor * interval.mean, factor * interval.half_width, interval.n, interval.level)

@@ -92,7 +92,7 @@ def _gradient_floor(root: Path) -> Judgement:
 def _neighbours(root: Path) -> Judgement:
     if (densest := next(count_neighbours(load_points(root, "sparsity_extended")), None)) is None:
         raise MissingRuns("no runs with one and with three graphs are recorded")
-    verdict = Verdict("Confirmed" if densest.counted else "Refuted", f"On the {densest.what}, {densest.shown}.")
+    verdict = Verdict(densest.counted.capitalize(), f"On the {densest.what}, {densest.shown}.")
     return verdict, "Counted; table `claim_evidence`"
 
 

@@ -11,21 +11,16 @@ import pandas as pd
 
 from aldsgd.graphs import parse_set
 from aldsgd.graphs.paper import PAPER
-from aldsgd.logs import describe_missing
-from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_by_seed, over_seeds, paired_by_seed, verdict
+from aldsgd.logs import describe_missing, subtract
+from aldsgd.support.statistics import MIN_PAIRS, Interval
 from aldsgd.tables.cells import UNKNOWN, Cell, Table
 from aldsgd.tables.means import Line
 from experiments.report.evaluations import (
-    CONTROL,
-    DPSGD,
     JUDGED_GAIN,
-    ON_MATCHA,
-    ONE,
-    RELEASED,
-    THREE,
     cell_of,
     describe_briefly,
     has_diverged,
+    interval_of,
     load_points,
     minus,
     select,
@@ -34,11 +29,22 @@ from experiments.report.evaluations import (
 from experiments.report.paper import batchnorm
 from experiments.report.paper.equal_rates import bytes_to_reach, dpsgd_target, extra_bytes
 from experiments.report.paper.full_size import ANNOUNCED
-from experiments.report.primary_comparisons import NO_DIFFERENCE, NO_GAIN, gain_at_equal_bytes, gain_of_leaders
-from experiments.report.statements import CONFIRMED, SECOND, UNTESTED
+from experiments.report.primary_comparisons import gain_at_equal_bytes, gain_of_leaders, word
+from experiments.report.statements import CONFIRMED, REFUTED, SECOND, UNTESTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, IN_WORDS, floor_cases, recorded_floors
 from experiments.shared.rates import OWN_RATES, SHARED
-from experiments.shared.scales import TWICE
+from experiments.shared.scales import CONTROL, DPSGD, ON_MATCHA, ONE, RELEASED, THREE, TWICE
+
+_SUBJECTS = {
+    "C1": "the final accuracy of the averaged model and of the mean worker",
+    "C2": "the worst worker's final accuracy",
+    "C3": "what the leaders add to the worst worker on the same three graphs",
+    "C4": "the final squared gradient, and its limit as the learning rate goes to zero",
+    "C5": "the distinct neighbours per worker, and the bytes sent",
+    "C6": "the extra bytes until the mean worker reaches a target, at tuned learning rates",
+    "C7": "the mean worker's accuracy, averaged over all evaluated epochs except the last",
+    "C8": "the final accuracy with leaders minus that without",
+}
 
 
 class Measure(NamedTuple):
@@ -47,47 +53,35 @@ class Measure(NamedTuple):
     Attributes:
         real: The difference to standard D-PSGD, or to the method that ``what`` names.
         released: The difference to the authors' D-PSGD.
+        unit: More points are better, and less of anything else.
         claimed: The announced gain, in points.
         shown: The text that replaces the interval where counting, and not sampling, gives the answer.
-        counted: Whether that count confirms the claim.
+        counted: The verdict of that count.
         gain: If the difference is between two gains, the first of them, since a smaller loss is no gain.
     """
 
     what: str
     real: Interval | None = None
     released: Interval | None = None
-    higher_is_better: bool = True
     unit: str = "points"
     claimed: float | None = None
     shown: str = ""
-    counted: bool | None = None
+    counted: str = ""
     gain: Interval | None = None
 
 
 def judge(measure: Measure, preset: str | None) -> str:
     """Say what a measure shows. A difference confirms or refutes a claim only at preset paper."""
-    interval = measure.real
-    if not preset or (interval is None and measure.counted is None and not measure.shown):
+    if not preset or (measure.real is None and not measure.shown):
         return UNKNOWN
     if preset not in ("theory", "cpu", "mid", "paper"):
         return f"{preset}: no conclusion"
-    if has_diverged(interval):
-        return "diverged"
-    if measure.counted is not None:
-        word = "confirmed" if measure.counted else "refuted"
-    elif interval is None:
-        word = UNTESTED
-    elif interval.n < MIN_PAIRS:
-        return f"open: {interval.n} of {MIN_PAIRS} seeds"
-    else:
-        word = verdict(interval, measure.higher_is_better) or NO_DIFFERENCE
-        if word == "better" and measure.gain and verdict(measure.gain, measure.higher_is_better) != "better":
-            word = NO_GAIN
-        if preset in ("cpu", "mid"):
-            return f"at {preset} scale: {word}"
-    if preset == "theory":
-        return f"{word} on this problem"
-    return {"better": "confirmed", "worse": "refuted"}.get(word, word)
+    if measure.real is None:
+        return (measure.counted or UNTESTED) + " on this problem" * (preset == "theory")
+    said = word(measure.real, gain=measure.gain, higher_is_better=measure.unit == "points")
+    if preset == "paper" or said.startswith(("diverged", "open")):
+        return {"better": CONFIRMED, "worse": REFUTED}.get(said, said)
+    return f"at {preset} scale: {said}"
 
 
 def _compare(what: str, points: pd.DataFrame, ours: str, theirs: str, column: str) -> Measure:
@@ -114,12 +108,13 @@ def _final_accuracy(points: pd.DataFrame, claimed: float, columns: dict[str, str
 
 def measure_sparse_gain(sparsity: pd.DataFrame) -> Iterator[Measure]:
     gains = {level: gain_of_leaders(sparsity, level) for level in PAPER}
-    trained = [level for level in PAPER if gains[level]]
+    trained = [level for level in PAPER if len(gains[level])]
     dense, *sparser = trained if len(trained) > 1 else PAPER
-    sparse = mean_by_seed([gains[level] for level in sparser])
+    sparse = pd.concat([gains[level] for level in sparser], axis=1, join="inner").mean(axis=1, skipna=False)
     name = f"mean gain at {sparser[0]} to {sparser[-1]} %" if len(sparser) > 1 else f"gain at {sparser[0]} %"
-    yield Measure(f"{name}, minus the gain at {dense} %", paired_by_seed(sparse, gains[dense]), gain=over_seeds(sparse))
-    yield from (Measure(f"gain at {level} %", over_seeds(gains[level])) for level in trained)
+    growth = interval_of(subtract(sparse, gains[dense]))
+    yield Measure(f"{name}, minus the gain at {dense} %", growth, gain=interval_of(sparse))
+    yield from (Measure(f"gain at {level} %", interval_of(gains[level])) for level in trained)
 
 
 def _gradient_floors(root: Path) -> Iterator[Measure]:
@@ -128,15 +123,12 @@ def _gradient_floors(root: Path) -> Iterator[Measure]:
         rows = tables[test.table]
         cases = floor_cases(rows, test.control)
         for method in sorted(cases, key=lambda name: (name != test.method, name != SECOND)):
-            for problem, word, limit in cases[method]:
+            for problem, verdict, limit in cases[method]:
                 assert isinstance(limit, Interval)
-                points = rows[(rows["method"] == method) & (rows["problem"] == problem)]
-                values = ", ".join(f"{point.mean:.2g} at {point.eta:g}" for point in points.itertuples())
-                yield Measure(
-                    f"{method}, {IN_WORDS[problem]}",
-                    shown=f"squared gradient {values}; limit {limit.mean:.2g} ± {limit.half_width:.1g}",
-                    counted=None if word == UNTESTED else word == CONFIRMED,
-                )
+                points = select(rows, method=method, problem=problem)
+                gradients = ", ".join(f"{point.mean:.2g} at {point.eta:g}" for point in points.itertuples())
+                shown = f"squared gradient {gradients}; limit {limit.mean:.2g} ± {limit.half_width:.1g}"
+                yield Measure(f"{method}, {IN_WORDS[problem]}", shown=shown, counted=verdict)
 
 
 def _mean_neighbours(graph: str, graphs: int) -> float:
@@ -148,13 +140,15 @@ def count_neighbours(sparsity: pd.DataFrame) -> Iterator[Measure]:
     """Yield, for each recorded level, the neighbours and the bytes with one graph and with three."""
     for level in PAPER:
         points = select(sparsity, graph=f"paper:{level}", algorithm="aldsgd", core="dpsgd", diverged=False)
-        one, three = (pd.Series(values(select(points, graphs=count), "logical_bytes"), dtype=float) for count in (1, 3))
+        one, three = (values(select(points, graphs=count), "logical_bytes").astype(float) for count in (1, 3))
         if (three / one).count():
             before, after = (_mean_neighbours(f"paper:{level}", graphs) for graphs in (1, 3))
             extra = 100 * (three / one - 1).mean()
             neighbours = f"a worker has {before:.2f} neighbours with one graph and {after:.2f} with three"
             shown = f"{neighbours}, and the bytes change by {extra:+z.2f} %"
-            yield Measure(f"{level} % graph", shown=shown, counted=bool(after > before and extra < 0.5))
+            yield Measure(
+                f"{level} % graph", shown=shown, counted=CONFIRMED if after > before and extra < 0.5 else REFUTED
+            )
 
 
 def measure_bytes(communication: pd.DataFrame) -> Iterator[Measure]:
@@ -166,7 +160,7 @@ def measure_bytes(communication: pd.DataFrame) -> Iterator[Measure]:
             missed = bytes_to_reach(own, target).isna()
             is_missed = missed.any() and not has_diverged(extra[0])
             shown = f"target not reached by {missed.sum()} of {len(missed)} seeds" if is_missed else ""
-            yield Measure(ours, *extra, higher_is_better=False, unit="% of the bytes", shown=shown)
+            yield Measure(ours, *extra, unit="% of the bytes", shown=shown)
     # Methods on MATCHA are left out: they would meet it at half its epochs, before its learning rate drops.
     for ours in (THREE, ONE, DPSGD, "all-reduce") if communication["comparison"].eq(TWICE).any() else ():
         name = f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes"
@@ -194,40 +188,20 @@ def covers(measure: Measure) -> str:
     return "yes" if 100 * measure.real.low <= measure.claimed <= 100 * measure.real.high else "no"
 
 
-def _evidence(root: Path) -> dict[str, tuple[str, pd.DataFrame | None, Iterator[Measure]]]:
-    """Return claim -> what is measured, the runs that give its setting (None for the theory), and the measures."""
+def _evidence(root: Path) -> dict[str, tuple[pd.DataFrame | None, Iterator[Measure]]]:
+    """Return claim -> the runs that give its setting (None for the theory), and its measures."""
     studies = ("final_accuracy", "sparsity", "communication", "convergence")
     final, sparsity, communication, convergence = (load_points(root, f"{study}_extended") for study in studies)
     convergence = convergence[convergence["comparison"] != batchnorm.COMPARISON]
     return {
-        "C1": (
-            "the final accuracy of the averaged model and of the mean worker",
-            final,
-            _final_accuracy(final, ANNOUNCED["mean"], {"averaged": "", "mean": ", mean worker"}),
-        ),
-        "C2": ("the worst worker's final accuracy", final, _final_accuracy(final, ANNOUNCED["worst"], {"worst": ""})),
-        "C3": (
-            "what the leaders add to the worst worker on the same three graphs",
-            sparsity,
-            measure_sparse_gain(sparsity),
-        ),
-        "C4": (
-            "the final squared gradient, and its limit as the learning rate goes to zero",
-            None,
-            _gradient_floors(root),
-        ),
-        "C5": ("the distinct neighbours per worker, and the bytes sent", sparsity, count_neighbours(sparsity)),
-        "C6": (
-            "the extra bytes until the mean worker reaches a target, at tuned learning rates",
-            communication,
-            measure_bytes(communication),
-        ),
-        "C7": (
-            "the mean worker's accuracy, averaged over all evaluated epochs except the last",
-            final,
-            _speed(select(final, comparison=SHARED), convergence),
-        ),
-        "C8": ("the final accuracy with leaders minus that without", convergence, _both_bases(convergence)),
+        "C1": (final, _final_accuracy(final, ANNOUNCED["mean"], {"averaged": "", "mean": ", mean worker"})),
+        "C2": (final, _final_accuracy(final, ANNOUNCED["worst"], {"worst": ""})),
+        "C3": (sparsity, measure_sparse_gain(sparsity)),
+        "C4": (None, _gradient_floors(root)),
+        "C5": (sparsity, count_neighbours(sparsity)),
+        "C6": (communication, measure_bytes(communication)),
+        "C7": (final, _speed(select(final, comparison=SHARED), convergence)),
+        "C8": (convergence, _both_bases(convergence)),
     }
 
 
@@ -238,13 +212,13 @@ def _difference_cell(interval: Interval | None, unit: str) -> Cell:
 def evidence_table(root: Path) -> Table:
     """Return every measure of every claim."""
     lines, definitions = [], []
-    for claim, (subject, points, measures) in _evidence(root).items():
+    for claim, (points, measures) in _evidence(root).items():
         preset, setting, missing = None, UNKNOWN, ""
         if points is None:
             preset, setting = "theory", "8 workers, three synthetic problems"
         elif len(points):
             preset, setting, missing = points["preset"].iloc[0], describe_briefly(points), describe_missing(points)
-        definitions.append(f"{claim} measures {subject} ({setting}). {missing}".rstrip())
+        definitions.append(f"{claim} measures {_SUBJECTS[claim]} ({setting}). {missing}".rstrip())
         lines += [
             {
                 "measured": f"{claim}: {measure.what}",

@@ -11,18 +11,17 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from aldsgd.logs import over_workers
+from aldsgd.logs import over_workers, subtract
 from aldsgd.records.listings import MissingRuns
-from aldsgd.support.statistics import Interval, by_seed, paired_by_seed
-from aldsgd.tables.cells import Estimate, scaled
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.tables.cells import Estimate
 from aldsgd.tables.means import GAIN, Column
 from aldsgd.tables.run_log import make_log
 from aldsgd.tables.setting import listed, span
 from baselines.discovery import label_of
 from experiments.study.catalogue import load_log
 
-DPSGD, RELEASED, CONTROL = "D-PSGD", "D-PSGD (released schedule)", "D-PSGD, three graphs"
-ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
 #: A gain in points that says "better" or "worse" if its interval allows that.
 JUDGED_GAIN = replace(GAIN, better="higher")
 PERCENT = Column(100, digits=2, interval=True, unit="test accuracy (%)")
@@ -49,25 +48,21 @@ def select(points: pd.DataFrame, **fields: Any) -> pd.DataFrame:
     return points[np.logical_and.reduce([points[name].to_numpy() == value for name, value in fields.items()])]
 
 
-def values(points: pd.DataFrame, measure: str) -> dict[int, float]:
-    """Return seed -> a column after the last epoch, or with "area" the mean worker averaged over its curve.
+def values(points: pd.DataFrame, measure: str) -> pd.Series:
+    """Return a column of one method by seed after the last epoch, or with "area" its mean worker's average."""
+    ends = points[~points["key"].duplicated(keep="last")].set_index("seed")
+    for seed in ends.index[ends.index.duplicated()]:
+        raise ConfigError(f"seed {seed} is counted twice: give every run a seed of its own")
+    return points[points["on_curve"]].groupby("seed")["mean"].mean(skipna=False) if measure == "area" else ends[measure]
 
-    Raises ConfigError if the points have several methods.
-    """
-    is_last = ~points["key"].duplicated(keep="last").to_numpy()
-    if measure == "area":
-        areas = points["mean"][points["on_curve"]].groupby(points["key"]).mean(skipna=False)
-        measured = points["key"].map(areas)
-    else:
-        measured = points[measure]
-    return by_seed(
-        zip(points["seed"].to_numpy()[is_last].tolist(), measured.to_numpy(float)[is_last].tolist(), strict=True)
-    )
+
+def interval_of(seeds: pd.Series) -> Interval | None:
+    return mean_interval(seeds) if len(seeds) else None
 
 
 def difference(ours: pd.DataFrame, theirs: pd.DataFrame, measure: str) -> Interval | None:
     """Return one method minus another, paired by seed, or None if they share no seed."""
-    return paired_by_seed(values(ours, measure), values(theirs, measure))
+    return interval_of(subtract(values(ours, measure), values(theirs, measure)))
 
 
 def minus(points: pd.DataFrame, ours: str, theirs: str, measure: str) -> Interval | None:
@@ -80,9 +75,9 @@ def has_diverged(interval: Interval | None) -> bool:
 
 
 def cell_of(interval: Interval | None, column: Column = GAIN, unit: str = "", missing: str = "-") -> Estimate:
-    value = scaled(interval, column.scale)
-    if value is None:
+    if interval is None:
         return column.cell(None, missing)
+    value = Interval(column.scale * interval.mean, column.scale * interval.half_width, interval.n)
     return column.cell(value, "diverged" if has_diverged(value) else f"{column.write(value)} {unit}".rstrip())
 
 

@@ -12,32 +12,13 @@ from typing import NamedTuple
 import numpy as np
 import pandas as pd
 
+from aldsgd.logs import subtract
 from aldsgd.records.listings import MissingRuns
-from aldsgd.support.statistics import (
-    LEVEL,
-    MIN_PAIRS,
-    Interval,
-    corrected,
-    over_seeds,
-    p_value,
-    paired_by_seed,
-    position,
-    verdict,
-)
-from aldsgd.tables.cells import Cell, Table
-from experiments.report.evaluations import (
-    ON_MATCHA,
-    ONE,
-    THREE,
-    cell_of,
-    has_diverged,
-    load_points,
-    minus,
-    select,
-    values,
-)
+from aldsgd.support.statistics import LEVEL, MIN_PAIRS, Interval, holm, p_value, verdict
+from aldsgd.tables.cells import UNKNOWN, Cell, Table
+from experiments.report.evaluations import cell_of, has_diverged, interval_of, load_points, minus, select, values
 from experiments.shared.rates import OWN_RATES, SHARED
-from experiments.shared.scales import TWICE
+from experiments.shared.scales import CONTROL, ON_MATCHA, ONE, THREE, TWICE
 
 #: A difference of gains that is better because a loss is smaller.
 NO_GAIN = "smaller loss, no gain found"
@@ -81,12 +62,10 @@ class Decision(NamedTuple):
     word: str
 
 
-def gain_of_leaders(sparsity: pd.DataFrame, level: str) -> dict[int, float]:
-    """Return seed -> the worst worker of AL-DSGD on three graphs of a level, minus that of D-PSGD on the same."""
-    points = select(sparsity, graph=f"paper:{level}", graphs=3)
-    ours = values(select(points, algorithm="aldsgd", core="dpsgd"), "worst")
-    theirs = values(select(points, algorithm="dpsgd"), "worst")
-    return {seed: ours[seed] - theirs[seed] for seed in ours.keys() & theirs.keys()}
+def gain_of_leaders(sparsity: pd.DataFrame, level: str) -> pd.Series:
+    """Return the worst worker of AL-DSGD on three graphs of a level, minus that of D-PSGD on the same, by seed."""
+    points = select(sparsity, graph=f"paper:{level}")
+    return subtract(values(select(points, variant=THREE), "worst"), values(select(points, variant=CONTROL), "worst"))
 
 
 def gain_at_equal_bytes(communication: pd.DataFrame, ours: str) -> Interval | None:
@@ -102,7 +81,7 @@ def gain_at_equal_bytes(communication: pd.DataFrame, ours: str) -> Interval | No
         end = min(sent[-1] for sent, _ in runs)
         own, matcha = (np.interp(end, sent, accuracy, left=np.nan) for sent, accuracy in runs)
         gains[seed] = own - matcha
-    return over_seeds(gains)
+    return interval_of(pd.Series(gains))
 
 
 def gain_at_one_rate(source: Source) -> Interval | None:
@@ -117,43 +96,52 @@ def needed(root: Path) -> Source:
 
 
 def word(
-    difference: Interval | None, p: float | None, gain: Interval | None = None, one_rate: Interval | None = None
+    difference: Interval | None,
+    p: float | None = None,
+    gain: Interval | None = None,
+    one_rate: Interval | None = None,
+    *,
+    higher_is_better: bool = True,
 ) -> str:
-    """Return the verdict on a difference, given Holm's p.
+    """Return the verdict on a difference, by its interval and by Holm's p, if that is given.
 
     If the difference is between two gains, ``gain`` is the first of them, since a smaller loss is no gain.
     ``one_rate`` is the same difference at a shared learning rate.
     """
     if difference is None:
-        return "not measured"
+        return UNKNOWN
     if has_diverged(difference):
         return "diverged"
-    if p is None:
+    if difference.n < MIN_PAIRS:
         return f"open: {difference.n} of {MIN_PAIRS} seeds"
-    said = {"above": "better", "below": "worse"}.get(position(difference, p=p), NO_DIFFERENCE)
+    said = verdict(difference, higher_is_better)
+    if not said or (p is not None and p >= LEVEL):
+        return NO_DIFFERENCE
     if said == "better" and gain is not None and verdict(gain) != "better":
         return NO_GAIN
-    if said != NO_DIFFERENCE and one_rate is not None and (other := verdict(one_rate)) != said:
+    if one_rate is not None and (other := verdict(one_rate)) != said:
         said += f", but {other} at one rate" if other else ", not at one rate"
     return said
 
 
+def _method_pair(source: Source, name: str, ours: str = "") -> Interval | None:
+    """Return the difference of one of ``_METHOD_PAIRS``, or that of another method from its reference."""
+    study, own, theirs, measure = _METHOD_PAIRS[name]
+    return minus(select(source[study], comparison=OWN_RATES), ours or own, theirs, measure)
+
+
 def decisions(source: Source) -> dict[str, Decision]:
     """Return the result of each comparison, corrected over all eight."""
-    differences = {
-        name: minus(select(source[study], comparison=OWN_RATES), ours, theirs, measure)
-        for name, (study, ours, theirs, measure) in _METHOD_PAIRS.items()
-    }
+    differences = {name: _method_pair(source, name) for name in _METHOD_PAIRS}
     sparse, dense = (gain_of_leaders(source["sparsity"], level) for level in ("38.5", "100"))
-    differences["P5"] = paired_by_seed(sparse, dense)
+    differences["P5"] = interval_of(subtract(sparse, dense))
     differences["P6"] = gain_at_equal_bytes(source["communication"], THREE)
-    adjusted, results = corrected(differences), {}
-    for name in PRIMARY:
-        difference, p = differences[name], adjusted.get(name)
-        gain = over_seeds(sparse) if name == "P5" else None
-        one_rate = gain_at_one_rate(source) if name == "P7" else None
-        results[name] = Decision(difference, p, word(difference, p, gain, one_rate))
-    return results
+    p = holm({name: p_value(each) for name, each in differences.items() if each and each.n >= MIN_PAIRS}, len(PRIMARY))
+    checks = {"P5": (interval_of(sparse), None), "P7": (None, gain_at_one_rate(source))}
+    return {
+        name: Decision(each, p.get(name), word(each, p.get(name), *checks.get(name, (None, None))))
+        for name, each in differences.items()
+    }
 
 
 def primary(root: Path) -> Table:
@@ -161,15 +149,11 @@ def primary(root: Path) -> Table:
     source, rows = needed(root), []
     # When the comparisons were named, a curve included the last evaluation, which uses other images.
     current, with_last = decisions(source), decisions({name: source[name].assign(on_curve=True) for name in source})
-    all_reduce = {
-        name: minus(select(source[study], comparison=OWN_RATES), "all-reduce", theirs, measure)
-        for name, (study, _, theirs, measure) in _METHOD_PAIRS.items()
-    }
     for name, (claim, text) in PRIMARY.items():
         # By the rule that was written before the runs, a smaller loss is better, one choice of learning rates decides,
         # and a claim above what all-reduce gains could not have been seen.
         (difference, p, said), (then, p_then, _) = current[name], with_last[name]
-        claimed, mixed = _CLAIMED.get(name), all_reduce.get(name)
+        claimed, mixed = _CLAIMED.get(name), _method_pair(source, name, "all-reduce") if name in _METHOD_PAIRS else None
         is_unseen = bool(claimed and mixed and mixed.high < claimed)
         older = word(then, p_then) + "; the claim could not have been seen" * is_unseen
         has_p = p is not None and not has_diverged(difference)

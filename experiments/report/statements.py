@@ -86,7 +86,7 @@ def below(found: Interval, limit: float = 0.0) -> str:
 
 def above(found: Interval, limit: float = 0.0) -> str:
     """The same for a mean above a limit."""
-    return below(Interval(-found.mean, found.half_width, found.n, found.level), -limit)
+    return below(Interval(-found.mean, found.half_width, found.n), -limit)
 
 
 def at(found: Interval, truth: float) -> str:

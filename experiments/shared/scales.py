@@ -10,6 +10,9 @@ from experiments.settings import CIFAR10, GRAPH, MID, MID_SEEDS, PAPER, SMOKE  #
 #: condition under which methods are compared, where that does not follow from the configurations.
 Entry = tuple[str, RunConfig] | tuple[str, RunConfig, str]
 TUNING_SEED = 100
+#: The labels of the methods that most studies compare.
+DPSGD, RELEASED, CONTROL = "D-PSGD", "D-PSGD (released schedule)", "D-PSGD, three graphs"
+ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
 
 #: Runs recorded before statistics were re-estimated from images augmented as in training.
 PLAIN: dict[str, Any] = {"batchnorm": "reestimated"}

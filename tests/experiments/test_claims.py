@@ -70,15 +70,15 @@ def test_the_points_that_are_claimed_change_no_word():
 
 
 def test_what_is_counted_confirms_or_refutes_at_any_scale():
-    for counted, word in ((True, "confirmed"), (False, "refuted")):
-        measure = Measure("", shown="so many", counted=counted)
+    for word in ("confirmed", "refuted"):
+        measure = Measure("", shown="so many", counted=word)
         assert judge(measure, "cpu") == judge(measure, "paper") == word
         assert judge(measure, "theory") == f"{word} on this problem"
     assert judge(Measure("", shown="not reached"), "mid") == "not testable at this scale"
 
 
 def test_fewer_bytes_are_better():
-    less = Measure("", DOWN, None, higher_is_better=False)
+    less = Measure("", DOWN, None, unit="% of the bytes")
     assert judge(less, "paper") == "confirmed" and judge(less._replace(real=UP), "cpu") == "at cpu scale: worse"
 
 

@@ -7,7 +7,8 @@ import pytest
 from scipy import stats
 
 from experiments.report.claims import measure_bytes, measure_sparse_gain
-from experiments.report.evaluations import ON_MATCHA, ONE, THREE, load_points
+from experiments.report.evaluations import load_points
+from experiments.shared.scales import ON_MATCHA, ONE, THREE
 from tests.helpers.second import last, read, series
 
 RESULTS = Path(__file__).parents[2] / "results"

@@ -6,11 +6,11 @@ import numpy as np
 import pytest
 from scipy import stats
 
+from aldsgd.logs import t_interval
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import (
     Interval,
     by_seed,
-    corrected,
     holm,
     mean_interval,
     p_value,
@@ -35,22 +35,19 @@ def test_two_values_closed_form():
     assert mean_interval([0.0, 1.0]).half_width == pytest.approx(math.tan(0.475 * math.pi) / 2, rel=1e-10)
 
 
-@pytest.mark.parametrize("level", [0.5, 0.95, 0.99])
 @pytest.mark.parametrize("n", [2, 5, 30])
-def test_against_scipy_t(n, level):
+def test_against_scipy_t(n):
     values = np.random.default_rng(n).normal(3, 2, n)
-    low, high = stats.t.interval(level, n - 1, values.mean(), stats.sem(values))
-    interval = mean_interval(values, level)
+    low, high = stats.t.interval(0.95, n - 1, values.mean(), stats.sem(values))
+    interval = mean_interval(values)
     assert (interval.low, interval.high) == pytest.approx((low, high), rel=1e-12)
-    assert interval.level == level
+    assert (interval.mean, interval.half_width) == t_interval(values)
 
 
-def test_paired_is_the_inverse_of_the_paired_t_test():
-    # The interval at level 1 - p of the paired t test touches zero exactly.
+def test_paired_is_the_interval_of_the_paired_t_test():
     a, b = np.random.default_rng(0).normal(0, 1, (2, 8))
-    p = stats.ttest_rel(a, b).pvalue
-    touching = paired_interval(a, b, level=1 - p)
-    assert min(abs(touching.low), abs(touching.high)) == pytest.approx(0, abs=1e-12)
+    interval = paired_interval(a, b)
+    assert (interval.low, interval.high) == pytest.approx(tuple(stats.ttest_rel(a, b).confidence_interval()))
 
 
 def test_pairing_removes_what_the_seeds_share():
@@ -96,18 +93,10 @@ def test_single_and_non_finite_values():
     assert math.isnan(mean_interval([1.0, math.inf]).half_width)
 
 
-@pytest.mark.parametrize(
-    ("values", "level", "message"),
-    [
-        ([], 0.95, "one value"),
-        ([[1.0, 2.0]], 0.95, "one value"),
-        ([1.0, 2.0], 0.0, "at 0.0"),
-        ([1.0, 2.0], 1.0, "at 1"),
-    ],
-)
-def test_bad_input(values, level, message):
-    with pytest.raises(ValueError, match=message):
-        mean_interval(values, level)
+@pytest.mark.parametrize("values", [[], [[1.0, 2.0]]])
+def test_bad_input(values):
+    with pytest.raises(ValueError, match="one value"):
+        mean_interval(values)
 
 
 def test_unpaired_input():
@@ -116,25 +105,24 @@ def test_unpaired_input():
 
 
 @pytest.mark.parametrize(
-    ("mean", "half", "n", "level", "word"),
+    ("mean", "half", "n", "word"),
     [
-        (2.0, 1.0, 5, 0.95, "better"),
-        (-2.0, 1.0, 5, 0.95, "worse"),
-        (2.0, 1.0, 4, 0.95, ""),  # too few seeds
-        (2.0, 2.0, 5, 0.95, ""),  # touches zero
-        (-2.0, 2.0, 5, 0.95, ""),
-        (0.5, 1.0, 50, 0.95, ""),
-        (2.0, 1.0, 9, 0.90, ""),  # too lenient an interval
-        (2.0, 0.0, 5, 0.95, "better"),
-        (0.0, 0.0, 5, 0.95, ""),
-        (math.nan, math.nan, 5, 0.95, ""),
-        (math.inf, math.nan, 5, 0.95, ""),
+        (2.0, 1.0, 5, "better"),
+        (-2.0, 1.0, 5, "worse"),
+        (2.0, 1.0, 4, ""),  # too few seeds
+        (2.0, 2.0, 5, ""),  # touches zero
+        (-2.0, 2.0, 5, ""),
+        (0.5, 1.0, 50, ""),
+        (2.0, 0.0, 5, "better"),
+        (0.0, 0.0, 5, ""),
+        (math.nan, math.nan, 5, ""),
+        (math.inf, math.nan, 5, ""),
     ],
 )
-def test_verdict(mean, half, n, level, word):
+def test_verdict(mean, half, n, word):
     opposite = {"better": "worse", "worse": "better", "": ""}
-    assert verdict(Interval(mean, half, n, level)) == word
-    assert verdict(Interval(mean, half, n, level), higher_is_better=False) == opposite[word]
+    assert verdict(Interval(mean, half, n)) == word
+    assert verdict(Interval(mean, half, n), higher_is_better=False) == opposite[word]
 
 
 def test_verdict_without_pairs():
@@ -147,14 +135,8 @@ def test_verdict_without_pairs():
         (Interval(0.3, 0.1, 5), {}, "above"),
         (Interval(0.3, 0.1, 5), {"limit": 0.5}, "below"),
         (Interval(0.3, 0.1, 5), {"limit": 0.35}, "open"),
-        (Interval(0.3, 0.1, 5), {"limit": 0.35, "near": 0.16}, "near"),
         (Interval(0.3, 0.1, 4), {}, "few"),
         (Interval(0.3, 0.1, 4), {"pairs": 3}, "above"),
-        (Interval(0.3, 0.1, 5, 0.9), {}, "few"),
-        (Interval(0.3, 0.1, 5), {"p": 0.05}, "open"),
-        (Interval(-0.3, 0.4, 5), {"p": 0.04}, "below"),
-        (Interval(-0.3, 0.1, 5), {"p": 0.04, "near": 0.31}, "open"),
-        (Interval(0.3, 0.1, 5), {"p": float("nan")}, "open"),
         (Interval(0.3, float("nan"), 1), {"pairs": 0}, "few"),
         (None, {}, "few"),
     ],
@@ -177,10 +159,3 @@ def test_p_values_and_holm_are_those_of_the_textbook():
     for order in ("ab?", "?ab", "a?b"):  # wherever a NaN stands
         found = holm({name: {"a": 0.01, "b": 0.02, "?": float("nan")}[name] for name in order})
         assert (found["a"], found["b"]) == pytest.approx((0.03, 0.04)) and np.isnan(found["?"])
-
-
-def test_only_differences_with_enough_seeds_are_corrected():
-    clear, few = Interval(0.3, 0.1, 5), Interval(0.3, 0.1, 4)
-    p = p_value(clear)
-    assert corrected({"clear": clear, "few": few, "none": None}) == pytest.approx({"clear": 3 * p})
-    assert corrected({"clear": clear}, tests=8) == pytest.approx({"clear": 8 * p})

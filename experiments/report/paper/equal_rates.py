@@ -8,23 +8,21 @@ import pandas as pd
 
 from aldsgd.logs import first_at_target, target_accuracy
 from aldsgd.records.listings import MissingRuns
-from aldsgd.support.statistics import Interval, over_seeds
+from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Table
 from aldsgd.tables.means import Line, table_of_lines
 from experiments.report.evaluations import (
-    CONTROL,
-    DPSGD,
     JUDGED_GAIN,
-    THREE,
     cell_of,
     describe_briefly,
     difference,
+    interval_of,
     load_points,
     select,
     values,
 )
 from experiments.shared.rates import OWN_RATES, SHARED
-from experiments.shared.scales import OTHERWISE
+from experiments.shared.scales import CONTROL, DPSGD, OTHERWISE, THREE
 
 RECOMMENDED = "as in the authors' README"
 #: A schedule and a way of tuning -> the study and its comparison.
@@ -59,7 +57,7 @@ def dpsgd_target(points: pd.DataFrame) -> float:
 
 def bytes_to_reach(points: pd.DataFrame, target: float) -> pd.Series:
     """Return the bytes that each seed sends until it first reaches a target, which are NaN if it never does."""
-    return pd.Series(values(first_at_target(points[points["on_curve"]], target), "logical_bytes"), dtype=float)
+    return values(first_at_target(points[points["on_curve"]], target), "logical_bytes")
 
 
 def extra_bytes(al_dsgd: pd.DataFrame, dpsgd: pd.DataFrame, target: float) -> Interval | None:
@@ -67,7 +65,7 @@ def extra_bytes(al_dsgd: pd.DataFrame, dpsgd: pd.DataFrame, target: float) -> In
     ours, theirs = bytes_to_reach(al_dsgd, target), bytes_to_reach(dpsgd, target)
     if al_dsgd["diverged"].any() or dpsgd["diverged"].any():
         return Interval(math.nan, math.nan, len(ours))
-    return None if ours.hasnans or theirs.hasnans else over_seeds((ours / theirs - 1).dropna().to_dict())
+    return None if ours.hasnans or theirs.hasnans else interval_of((ours / theirs - 1).dropna())
 
 
 def _rate(points: pd.DataFrame) -> Cell:

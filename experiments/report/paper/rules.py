@@ -18,7 +18,6 @@ UPPER_END = 5.5
 PREDICTED = {1: (82.8, 2), 2: (87.4, 1), 3: (89.4, 1)}
 RECONNECTING, LEADERS = "From reconnecting the workers", "From the leaders"
 SOURCE_QUESTION, LEADERS_QUESTION = "Where does the gain come from?", "How much do the leaders add?"
-WAITING = "No verdict yet"
 
 
 class Verdict(NamedTuple):
@@ -53,13 +52,6 @@ def reproduction_outcome(worst: float, mean: float) -> str:
     return "Yes" if matches else "No" if exceeds(2.4, worst) else "Partly"
 
 
-def source_outcome(gain: float, control: float) -> str:
-    """Return where the gain comes from, given the worst worker's gains with AL-DSGD and in the control."""
-    if exceeds(2.4, gain):
-        return NOT_ASKED.outcome
-    return LEADERS if exceeds(gain - control, 1.5) else "Undecided" if exceeds(0.8 * gain, control) else RECONNECTING
-
-
 def judge_reproduction(runs: FullSizeRuns) -> Verdict:
     worst, mean = runs.gain("al_dsgd", "worst"), runs.gain("al_dsgd", "mean")
     return Verdict(
@@ -69,19 +61,22 @@ def judge_reproduction(runs: FullSizeRuns) -> Verdict:
     )
 
 
-def judge_source(runs: FullSizeRuns) -> Verdict:
-    """The rule compares two gains, so both are taken over the same seeds."""
-    if judge_reproduction(runs).outcome == "No":
+def _source(runs: FullSizeRuns, subject: str) -> Verdict:
+    """The rule compares the worst worker's gains with AL-DSGD and in the control, so both have the same seeds."""
+    gain, control = (runs.paired(*MAIN).gain(name, "worst") for name in ("al_dsgd", "control"))
+    if exceeds(2.4, gain.mean):
         return NOT_ASKED
-    complete = runs.paired(*MAIN)
-    gain, control = complete.gain("al_dsgd", "worst"), complete.gain("control", "worst")
-    if (outcome := source_outcome(gain.mean, control.mean)) == NOT_ASKED.outcome:
-        return NOT_ASKED
+    otherwise = "Undecided" if exceeds(0.8 * gain.mean, control.mean) else RECONNECTING
     return Verdict(
-        outcome,
-        f"The control rotates without leaders, and its worst worker gains {signed(control)} points, which is "
-        f"{100 * control.mean / gain.mean:z.0f} % of AL-DSGD's gain.",
+        LEADERS if exceeds(gain.mean - control.mean, 1.5) else otherwise,
+        f"{subject} worst worker gains {signed(control)} points, which is {100 * control.mean / gain.mean:z.0f} % of "
+        "AL-DSGD's gain.",
     )
+
+
+def judge_source(runs: FullSizeRuns) -> Verdict:
+    is_asked = judge_reproduction(runs).outcome != "No"
+    return _source(runs, "The control rotates without leaders, and its") if is_asked else NOT_ASKED
 
 
 def judge_corrected_baseline(runs: FullSizeRuns) -> Verdict:
@@ -158,9 +153,9 @@ def judge_predicted_gains(runs: FullSizeRuns) -> Verdict:
 
 
 def judge_device(runs: FullSizeRuns) -> Verdict:
-    is_cpu, differences = {run: points["device"].iloc[0] == "cpu" for run, points in runs.recorded.items()}, {}
-    on_gpu = replace(runs, used=[run for run in runs.only(FURTHER_SEEDS).used if not is_cpu[run]])
-    on_cpu = replace(runs, used=[run for run in runs.only([0]).used if is_cpu[run]])
+    further, first, differences = runs.only(FURTHER_SEEDS).used, runs.only([0]).used, {}
+    on_gpu = replace(runs, used=further[further["device"] != "cpu"])
+    on_cpu = replace(runs, used=first[first["device"] == "cpu"])
     for name, text in zip(MAIN, ("the baseline", "AL-DSGD", "the control"), strict=True):
         if on_gpu.seeds(name) and on_cpu.seeds(name):
             differences[text] = on_gpu.accuracy(name).mean() - on_cpu.accuracy(name).mean()
@@ -185,14 +180,8 @@ def judge_replication(runs: FullSizeRuns) -> Verdict:
 
 
 def judge_further_source(runs: FullSizeRuns) -> Verdict:
-    gain, control = (runs.only(FURTHER_SEEDS).paired(*MAIN).gain(name, "worst") for name in ("al_dsgd", "control"))
-    if (outcome := source_outcome(gain.mean, control.mean)) == NOT_ASKED.outcome:
-        return NOT_ASKED
-    return Verdict(
-        outcome,
-        f"With {span([gain.n], 'further seed')}, the control's worst worker gains {signed(control)} points, which is "
-        f"{100 * control.mean / gain.mean:z.0f} % of AL-DSGD's gain.",
-    )
+    further = runs.only(FURTHER_SEEDS)
+    return _source(further, f"With {span([len(further.seeds(*MAIN))], 'further seed')}, the control's")
 
 
 def judge_leaders(runs: FullSizeRuns) -> Verdict:
@@ -244,5 +233,5 @@ def apply(rules: Rules, runs: FullSizeRuns) -> dict[str, Verdict]:
         except DivergedRun as error:
             verdicts[question] = Verdict(f"No verdict: {error}", "")
         except MissingRuns as error:
-            verdicts[question] = Verdict(f"{WAITING}: {error}", "")
+            verdicts[question] = Verdict(f"No verdict yet: {error}", "")
     return verdicts

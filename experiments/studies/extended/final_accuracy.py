@@ -26,12 +26,8 @@ from aldsgd.tables.means import Line, means_table, table_of_lines
 from aldsgd.tables.paired import Measure
 from aldsgd.tables.setting import describe_setting, listed
 from experiments.report.evaluations import (
-    CONTROL,
-    DPSGD,
     JUDGED_GAIN,
-    ONE,
     PERCENT,
-    THREE,
     cell_of,
     describe_briefly,
     difference,
@@ -44,7 +40,7 @@ from experiments.report.evaluations import (
 from experiments.report.study_table import AT_RATES, MINUS_AUTHORS, beside_dpsgd
 from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
-from experiments.shared.scales import MAIN, Entry, every_method, method
+from experiments.shared.scales import CONTROL, DPSGD, MAIN, ONE, THREE, Entry, every_method, method
 from experiments.studies.extended.main_result import LONG_SEEDS, MARGIN
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}

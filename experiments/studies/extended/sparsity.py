@@ -8,15 +8,14 @@ from itertools import product
 import pandas as pd
 
 from aldsgd.support.errors import amount
-from aldsgd.support.statistics import over_seeds
 from aldsgd.tables.cells import UNKNOWN, Cell, Table
 from aldsgd.tables.means import Column, Line, table_of_lines
 from aldsgd.tables.setting import describe_setting, level_name
-from experiments.report.evaluations import DPSGD, JUDGED_GAIN, ONE, PERCENT, cell_of, difference, select, values
+from experiments.report.evaluations import JUDGED_GAIN, PERCENT, cell_of, difference, interval_of, select, values
 from experiments.report.study_table import describe_values, study_runs, title_of
 from experiments.settings import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.rates import own_rate
-from experiments.shared.scales import MID_CNN, Entry
+from experiments.shared.scales import DPSGD, MID_CNN, ONE, Entry
 from experiments.shared.setups.paper import cell, of_graphs
 
 SEEDS = MID_SEEDS
@@ -52,7 +51,7 @@ def table(log: pd.DataFrame) -> Table:
         one_graph = own[DPSGD] if num_graphs == 1 else select(runs, graph=graph, graphs=1, family=DPSGD)
         line: Line = {"level": level_name(graph), "graphs": Cell(int(num_graphs))}
         line |= {
-            family: cell_of(over_seeds(values(own[family], "worst")), PERCENT, missing=UNKNOWN) for family in families
+            family: cell_of(interval_of(values(own[family], "worst")), PERCENT, missing=UNKNOWN) for family in families
         }
         for base in (base for base in (DPSGD, "MATCHA") if f"AL-DSGD on {base}" in families):
             line[f"leaders, on {base}"] = gain(own[f"AL-DSGD on {base}"], own[base])
