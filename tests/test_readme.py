@@ -23,7 +23,7 @@ from aldsgd.training.start_run import train
 from baselines.dpsgd import DPSGD
 from experiments.report.named import Numbers
 from experiments.running.options import TIMEOUT
-from experiments.studies.common.leader_studies import FAMILIES
+from experiments.studies.common.conditions import FAMILIES
 from tests.helpers.listings import PAGES, ROOT, listing
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 

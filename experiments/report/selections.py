@@ -39,10 +39,10 @@ from aldsgd.tables.run_log import make_log
 from aldsgd.tables.words import symbol
 from baselines.discovery import METHODS, label_of
 from experiments.report.external_logs import ForeignRun, external_runs, unfinished_runs
-from experiments.report.study_table import REFERENCE
 from experiments.running.configuration import DEFAULTS
 from experiments.running.outdated import lost_its_defaults
 from experiments.running.versions.present import is_of_code_on_disk
+from experiments.shared.scales import DPSGD
 from experiments.study.fields import Record, agree, own_fields
 
 #: The comma between two fields of a selection. A value may contain other commas.
@@ -157,7 +157,7 @@ def rows_of(runs: Iterable[Run]) -> pd.DataFrame:
         words = (first.name, first.mark) if isinstance(first, ForeignRun) else (with_edits(_label(first), config), "")
         rows.append((*words, group, config, recorded))
         numbers = [(name, value) for name, value in sorted(config.items()) if isinstance(value, int | float)]
-        method = variant.partition(",")[0] != REFERENCE, variant != REFERENCE, variant, "edits" in config
+        method = variant.partition(",")[0] != DPSGD, variant != REFERENCE, variant, "edits" in config
         age = recorded if any(map(_is_version, config)) else 0
         places.append((is_foreign, bool(config.get("validation")), method, numbers, age))
     frame = pd.DataFrame(rows, columns=["label", "mark", "runs", "config", "recorded"])

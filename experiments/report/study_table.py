@@ -21,9 +21,9 @@ from aldsgd.tables.means import Column
 from aldsgd.tables.paired import Measure, paired_table
 from aldsgd.tables.setting import describe_setting
 from baselines.discovery import label_of, variant_of
+from experiments.shared.scales import DPSGD, RELEASED
 from experiments.study.fields import Record, condition_of
 
-REFERENCE, RELEASED = "D-PSGD", "D-PSGD (released schedule)"
 #: Sentences of a caption, or the function that makes them from the log.
 Note = str | Callable[[pd.DataFrame], str]
 PerRun = Callable[[pd.DataFrame], pd.Series]
@@ -166,7 +166,7 @@ def title_of(log: pd.DataFrame) -> str:
 
 def beside_dpsgd(*measures: Measure, note: Note = "", **fields: Any) -> Callable[[pd.DataFrame], Table]:
     """Return the table of the final accuracies, their differences from D-PSGD with these fields, and more columns."""
-    gains = minus(REFERENCE, versus(family=REFERENCE, **fields))
+    gains = minus(DPSGD, versus(family=DPSGD, **fields))
     plotted = [gains[0].heading, WORST.heading, AVERAGED.heading]
     return by_label([*ENDS, *gains, *PERSONALISED, *measures], note, plotted=plotted)
 

@@ -14,20 +14,22 @@ Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 """
 
 from experiments.report.tables.searches import table
-from experiments.running.configuration import RunConfig
 from experiments.running.script import script
+from experiments.searches.grids import held_out, tried
 from experiments.settings import CPU, SMOKE
-from experiments.shared.rates import held_out
-from experiments.shared.scales import LEADING, TUNING_SEED, TWICE, Entry, method, twice
-from experiments.studies.common import leader_studies
+from experiments.shared.scales import DPSGD, LEADING, ONE, PROPOSED, TUNING_SEED, TWICE, Entry, twice
+from experiments.studies.common.conditions import CIFAR10, CIFAR10_METHODS, FAMILIES, LEADERS, LEADERS_METHODS
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
+#: The library's other rules for choosing leaders, and what they are compared with.
+RULES = (
+    DPSGD, "D-PSGD, Metropolis", "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD, itself", ONE,
+    "AL-DSGD, receiver judges", "AL-DSGD, soft", "AL-DSGD, translation", "AL-DSGD, fading", "AL-DSGD, late",
+    "soft gossip", "soft gossip, receiver judges", PROPOSED, "AL-DSGD, gradient judges",
+    "AL-DSGD, shared samples judge", "AL-DSGD, rank",
+)  # fmt: skip
 #: First word of a condition -> its grid; ``ELSE`` for the others.
-GRIDS = {
-    "skew": (0.05, 0.1, 0.2, 0.4),
-    "lr": (0.0125, 0.025, 0.05, 0.1),
-    leader_studies.CIFAR10_SEARCH: (0.2, 0.4, 0.8, 1.6),
-}
+GRIDS = {"skew": (0.05, 0.1, 0.2, 0.4), "lr": (0.0125, 0.025, 0.05, 0.1), "cifar10": (0.2, 0.4, 0.8, 1.6)}
 ELSE = (0.1, 0.2, 0.4, 0.8)
 #: Further rates of what exchanges rarely.
 RARE = (0.025, 0.05)
@@ -41,43 +43,35 @@ MORE: dict[str, dict[str, tuple[float, ...]]] = {
         "soft gossip, receiver judges": (0.8, 1.6), "LSGD, 2 groups of 4": (0.8,), "LSGD, 4 groups of 2": (0.8,),
         "MGRAWA": (0.8,),
     },
-    leader_studies.CIFAR10_SEARCH: {"all-reduce": (3.2,), "AL-DSGD on D-PSGD": (3.2,), "LSGD": (0.1,)},
+    "cifar10": {"all-reduce": (3.2,), "AL-DSGD on D-PSGD": (3.2,), "LSGD": (0.1,)},
     f"skew 0.1, {TWICE}": {"all-reduce": (0.8,), "AL-DSGD on D-PSGD": (0.8,)},
 }  # fmt: skip
 
 
 def grid(condition: str, label: str) -> tuple[float, ...]:
     """The rates of a method under a condition."""
-    rare = RARE if label in leader_studies.FAMILIES else ()
+    rare = RARE if label in FAMILIES else ()
     first = condition.split()[0].rstrip(",")
     return (*GRIDS.get(first, ELSE + rare), *MORE.get(condition, {}).get(label, ()))
-
-
-def at(condition: str, lr: float) -> RunConfig:
-    """The setting of a condition at a rate."""
-    if condition == leader_studies.CIFAR10_SEARCH:
-        return CPU.but(lr=lr)
-    name, _, longer = condition.partition(", ")
-    config = leader_studies.family_conditions(LEADING.but(lr=lr))[name]
-    return twice(config) if longer else config
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """One run per condition, method and rate, labelled "skew 0.1, AL-DSGD, soft, lr 0.2"."""
     if preset == "smoke":
-        base = SMOKE.but(validation=64, seed=seed)
-        return [(f"digits, D-PSGD, lr {lr:g}", method(base.but(lr=lr), "D-PSGD"), "digits") for lr in (0.1, 0.2)]
-    rules = [(name, label) for name in leader_studies.conditions(LEADING) for label in leader_studies.COMPARED]
-    names = dict.fromkeys((*leader_studies.conditions(LEADING), *leader_studies.family_conditions(LEADING)))
-    others = [(name, label) for name in names for label in leader_studies.FAMILIES_COMPARED]
-    others += [(leader_studies.CIFAR10_SEARCH, label) for label in leader_studies.CIFAR10_COMPARED]
-    others += [(f"{name}, {TWICE}", label)
-               for name in leader_studies.conditions(LEADING) for label in leader_studies.TRAINED_LONGER]  # fmt: skip
-    return [
-        (f"{name}, {label}, lr {lr:g}", method(held_out(at(name, lr)), label).but(seed=seed), name)
-        for name, label in dict.fromkeys(rules + others)
-        for lr in grid(name, label)
+        return tried("digits", SMOKE.but(validation=64, seed=seed), DPSGD, (0.1, 0.2))
+    # The name of a setting, its configuration, its condition, and its methods.
+    settings = [
+        *((name, LEADING, name, RULES) for name in CIFAR10),
+        *((name, LEADING, name, LEADERS_METHODS) for name in (*CIFAR10, *LEADERS)),
+        ("cifar10", CPU, "identical", CIFAR10_METHODS),
+        *((f"{name}, {TWICE}", twice(LEADING), name, (DPSGD, "all-reduce", ONE)) for name in CIFAR10),
     ]
+    grids = {
+        (place, label): tried(place, held_out(base).but(seed=seed), label, grid(place, label), condition)
+        for place, base, condition, labels in settings
+        for label in labels
+    }
+    return [entry for entries in grids.values() for entry in entries]
 
 
 if __name__ == "__main__":

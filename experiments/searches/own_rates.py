@@ -24,106 +24,83 @@ Cost: one CPU core; 641 runs. The 378 on Fashion-MNIST take about 3 s each, and 
 from half a minute to 16 minutes.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
-from experiments.running.script import script  # fmt: skip
+from experiments.running.script import script
+from experiments.searches.grids import held_out, tried
 from experiments.settings import MID, SMOKE
-from experiments.shared.rates import LONGER, held_out
-from experiments.shared.scales import (
-    ALONE,
-    GROUPS,
-    MID_CNN,
-    MID_FASHION,
-    MOMENTUM,
-    OTHERWISE,
-    TUNING_SEED,
-    Entry,
-    method,
-)
-from experiments.studies.common import heterogeneous as heterogeneous_setup
-from experiments.studies.common.heterogeneous import conditions
+from experiments.shared import scales
+from experiments.shared.rates import LONGER
+from experiments.shared.scales import CONTROL, DPSGD, GOSSIP, MID_CNN, ON_MATCHA, ONE, RELEASED, THREE, Entry
+from experiments.studies.common.conditions import HETEROGENEOUS, HETEROGENEOUS_METHODS
 
-SEEDS = dict.fromkeys(("smoke", "mid"), (TUNING_SEED,))
+SEEDS = dict.fromkeys(("smoke", "mid"), (scales.TUNING_SEED,))
 #: How far below the best a rate still comes near it (share of accuracy).
 FINALISTS = 0.01
 WIDE = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2)
-GOSSIP = ("D-PSGD", "D-PSGD, three graphs", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs")
 #: First word of a condition of ``heterogeneous`` -> rates below those of all conditions. Rates spread over two decades
 #: reach to ten times the one that is named.
 LOWER = {"lr": (0.00625, 0.0125, 0.025), "noise": (0.0125, 0.025)}
 
 
 class Setting(NamedTuple):
-    """What a table of preset mid compares: a configuration at a rate, its methods, and the grid of rates.
+    """What a table of preset mid compares: a configuration, its methods, and the grid of rates.
 
     finals: method -> the rates that come within FINALISTS of its best at half the epochs, where these are several and
     an epoch has all images.
     """
 
-    at: Callable[[float], RunConfig]
+    base: RunConfig
     methods: tuple[str, ...]
     rates: tuple[float, ...] = (0.1, 0.2, 0.4, 0.8, 1.6, 3.2)
     finals: Mapping[str, tuple[float, ...]] = {}
-
-
-def on(base: RunConfig) -> Callable[[float], RunConfig]:
-    """One configuration at any rate."""
-    return lambda lr: base.but(lr=lr)
+    condition: str = "identical"
 
 
 SETTINGS: dict[str, Setting] = {
     "resnet_small": Setting(
-        on(MID),
-        ("D-PSGD", "all-reduce", "AL-DSGD, three graphs", "AL-DSGD on D-PSGD", "D-PSGD, three graphs", "MATCHA",
-         "AL-DSGD on MATCHA", "no exchange", "D-PSGD (released schedule)"),
-        WIDE,
-        finals={"D-PSGD": (0.1, 0.4, 0.8, 1.6), "all-reduce": (0.8, 1.6), "AL-DSGD, three graphs": (0.2, 0.4, 1.6),
-                "AL-DSGD on D-PSGD": (0.05, 0.1, 0.4, 0.8), "D-PSGD, three graphs": (0.8, 1.6),
-                # Two of these were within a point before the grid was extended to 0.05.
-                "MATCHA": (0.05, 0.1, 0.2, 0.4, 0.8, 1.6), "AL-DSGD on MATCHA": (0.05, 0.2, 0.4),
-                "no exchange": (0.1, 0.2, 0.4), "D-PSGD (released schedule)": (0.05, 0.1, 0.2, 0.4)},
+        MID, (DPSGD, "all-reduce", THREE, ONE, CONTROL, "MATCHA", ON_MATCHA, "no exchange", RELEASED), WIDE,
+        {DPSGD: (0.1, 0.4, 0.8, 1.6), "all-reduce": (0.8, 1.6), THREE: (0.2, 0.4, 1.6), ONE: (0.05, 0.1, 0.4, 0.8),
+         CONTROL: (0.8, 1.6),
+         # Two of these were within a point before the grid was extended to 0.05.
+         "MATCHA": (0.05, 0.1, 0.2, 0.4, 0.8, 1.6),
+         ON_MATCHA: (0.05, 0.2, 0.4), "no exchange": (0.1, 0.2, 0.4), RELEASED: (0.05, 0.1, 0.2, 0.4)},
     ),
     **{
-        name: Setting(on(MID.but(**OTHERWISE[name])), ("AL-DSGD, three graphs",), WIDE, {"AL-DSGD, three graphs": near})
+        name: Setting(MID.but(**scales.OTHERWISE[name]), (THREE,), WIDE, {THREE: near})
         for name, near in (("printed order", (0.1, 0.2, 0.8)), ("weak leaders", (0.8, 1.6)))
     },
     **{
         f"fashionmnist, {name}": Setting(
-            lambda lr, name=name: conditions(MID_FASHION.but(lr=lr))[name], heterogeneous_setup.MID_COMPARED,
-            (*LOWER.get(name.split()[0], ()), 0.05, 0.1, 0.2, 0.4, 0.8, 1.6),
+            scales.MID_FASHION, HETEROGENEOUS_METHODS, (*LOWER.get(name.split()[0], ()), *WIDE[:-1]), condition=name
         )
-        for name in conditions(MID_FASHION)
+        for name in HETEROGENEOUS
     },
     "cnn, 100 %": Setting(
-        on(MID_CNN.but(graph="paper:100")), GOSSIP, (0.4, 0.8, 1.6, 3.2, 6.4),
-        {"D-PSGD": (0.4, 0.8, 1.6),
-         **dict.fromkeys(("AL-DSGD on D-PSGD", "AL-DSGD, three graphs"), (0.4, 0.8, 1.6, 3.2))},
+        MID_CNN.but(graph="paper:100"), GOSSIP, (0.4, 0.8, 1.6, 3.2, 6.4),
+        {DPSGD: (0.4, 0.8, 1.6), ONE: (0.4, 0.8, 1.6, 3.2), THREE: (0.4, 0.8, 1.6, 3.2)},
     ),
     # Workers of a single graph of 38.5 % cannot all agree.
     "cnn, 38.5 %": Setting(
-        on(MID_CNN.but(graph="paper:38.5", disconnected=True)), GOSSIP,
-        finals={"D-PSGD": (0.4, 0.8), "D-PSGD, three graphs": (0.4, 0.8, 1.6), "AL-DSGD on D-PSGD": (0.4, 0.8, 1.6),
-                "AL-DSGD, three graphs": (0.4, 1.6)},
+        MID_CNN.but(graph="paper:38.5", disconnected=True), GOSSIP,
+        finals={DPSGD: (0.4, 0.8), CONTROL: (0.4, 0.8, 1.6), ONE: (0.4, 0.8, 1.6), THREE: (0.4, 1.6)},
     ),
     "GroupNorm": Setting(
-        on(GROUPS),
-        ("D-PSGD", "AL-DSGD, three graphs", "all-reduce"),
-        WIDE,
-        {"D-PSGD": (0.1, 0.2, 0.4, 0.8), "all-reduce": (0.1, 0.2, 0.4)},
+        scales.GROUPS, (DPSGD, THREE, "all-reduce"), WIDE, {DPSGD: (0.1, 0.2, 0.4, 0.8), "all-reduce": (0.1, 0.2, 0.4)}
     ),
     "momentum": Setting(
-        on(MOMENTUM),
-        (*GOSSIP, "all-reduce"),
-        (0.02, 0.04, 0.08, 0.16, 0.32, 0.64),
-        {"D-PSGD": (0.08, 0.32), "D-PSGD, three graphs": (0.08, 0.16, 0.32),
-         "AL-DSGD on D-PSGD": (0.04, 0.08, 0.16, 0.32), "AL-DSGD, three graphs": (0.16, 0.32)},
+        scales.MOMENTUM, (*GOSSIP, "all-reduce"), (0.02, 0.04, 0.08, 0.16, 0.32, 0.64),
+        {DPSGD: (0.08, 0.32), CONTROL: (0.08, 0.16, 0.32), ONE: (0.04, 0.08, 0.16, 0.32), THREE: (0.16, 0.32)},
     ),
+    # One worker with all the images.
     **{
-        name: Setting(on(ALONE[name]), ("no exchange",), (0.05, 0.1, 0.2, 0.4, 0.8, 1.6), {"no exchange": near})
-        for name, near in (("resnet_small, alone", (0.4, 0.8)), ("cnn, alone", (0.2, 0.4)))
+        f"{base.model}, alone": Setting(
+            base.but(workers=1, graph="complete"), ("no exchange",), WIDE[:-1], {"no exchange": near}
+        )
+        for base, near in ((MID, (0.4, 0.8)), (MID_CNN, (0.2, 0.4)))
     },
 }  # fmt: skip
 
@@ -131,21 +108,14 @@ SETTINGS: dict[str, Setting] = {
 def configurations(preset: str, seed: int) -> list[Entry]:
     """One run per setting, method and rate, labelled "resnet_small, MATCHA, lr 0.2"."""
     if preset == "smoke":
-        base = SMOKE.but(validation=64, seed=seed)
-        return [(f"digits, D-PSGD, lr {lr:g}", method(base.but(lr=lr), "D-PSGD"), "digits") for lr in (0.1, 0.2)]
-
-    def tried(place: str, at: Callable[[float], RunConfig], rates: Mapping[str, tuple[float, ...]], share: float):
-        return [
-            (f"{place}, {label}, lr {lr:g}", method(held_out(at(lr), share), label).but(seed=seed), place)
-            for label in rates
-            for lr in rates[label]
-        ]
-
-    found = []
-    for name, setting in SETTINGS.items():
-        found += tried(name, setting.at, dict.fromkeys(setting.methods, setting.rates), 0.5)
-        found += tried(name + LONGER, setting.at, setting.finals, 1)
-    return found
+        return tried("digits", SMOKE.but(validation=64, seed=seed), DPSGD, (0.1, 0.2))
+    entries = []
+    for name, (base, methods, rates, finals, condition) in SETTINGS.items():
+        for label in methods:
+            entries += tried(name, held_out(base).but(seed=seed), label, rates, condition)
+        for label, near in finals.items():
+            entries += tried(name + LONGER, held_out(base, 1).but(seed=seed), label, near)
+    return entries
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ compare them with those runs.
 
 import csv
 from collections.abc import Iterable
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 
 from aldsgd.support.commands import call
@@ -35,18 +35,17 @@ def by_setting(search: str) -> dict[str, dict[str, float]]:
     return rates
 
 
-#: Condition of ``leader_rates`` -> method -> rate; "cifar10" serves all of ``leaders_cifar10``.
-LEADERS = by_setting("leader_rates")
-
-
-def own_rate(setting: str, label: str) -> float:
-    """The rate of a method in a setting of ``own_rates``. Raises NoRate where none has been chosen."""
-    if (rate := by_setting("own_rates").get(setting, {}).get(label)) is None:
+def own_rate(setting: str, label: str, search: str = "own_rates", preset: str = "mid") -> float:
+    """The rate that a search chose for a method in a setting. Raises NoRate where none has been chosen."""
+    if (rate := by_setting(search).get(setting, {}).get(label)) is None:
         raise NoRate(
             f"no learning rate has been chosen for {label} in {setting}; run "
-            f"{call('own_rates', '--preset', 'mid')}, and add what it chooses to experiments/shared/rates.csv"
+            f"{call(search, '--preset', preset)}, and add what it chooses to experiments/shared/rates.csv"
         )
     return rate
+
+
+leader_rate = partial(own_rate, search="leader_rates", preset="cpu")
 
 
 def at_own_rates(setting: str, base: RunConfig, labels: Iterable[str]) -> list[Entry]:
@@ -58,12 +57,3 @@ def at_shared_rate(base: RunConfig, labels: Iterable[str]) -> list[Entry]:
     """Each method at the rate of that base configuration, which is D-PSGD's, as in the paper; all under one
     condition."""
     return [(f"{label}, {SHARED}", method(base, label), SHARED) for label in labels]
-
-
-def held_out(base: RunConfig, share: float = 0.5) -> RunConfig:
-    """The same setting, tested once on training images that it does not train on; where an epoch has all images, at
-    that share of the epochs."""
-    if base.train_images:
-        return base.but(validation=5000, eval_every=base.epochs, also=())
-    epochs, drops = round(share * base.epochs), tuple((round(share * epoch), factor) for epoch, factor in base.lr_drops)
-    return base.but(validation=5000, also=(), epochs=epochs, lr_drops=drops, eval_every=epochs, interim_images=None)

@@ -1,5 +1,6 @@
 """The settings and the lists of methods that our own studies share. The presets are in ``experiments/settings.py``."""
 
+from collections.abc import Iterable
 from typing import Any
 
 from baselines.discovery import VARIANTS
@@ -13,6 +14,9 @@ TUNING_SEED = 100
 #: The labels of the methods that most studies compare.
 DPSGD, RELEASED, CONTROL = "D-PSGD", "D-PSGD (released schedule)", "D-PSGD, three graphs"
 ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
+ON_RELEASED = "AL-DSGD on released schedule"
+#: What ``--method fading_leaders`` is, under the name that it was chosen by.
+PROPOSED = "AL-DSGD, receiver judges, fading"
 
 #: Runs recorded before statistics were re-estimated from images augmented as in training.
 PLAIN: dict[str, Any] = {"batchnorm": "reestimated"}
@@ -41,11 +45,6 @@ OTHERWISE: dict[str, dict[str, Any]] = {
     "printed order": {"order": "printed", "force_scale": "lr"},
     "weak leaders": {"p1": 0.1, "p2": 0.1, "period": 40},
 }
-#: One worker with all the images, on both networks.
-ALONE = {
-    f"{base.model}, alone": base.but(workers=1, graph="complete", also=(), eval_every=base.epochs, interim_images=None)
-    for base in (MID, MID_CNN)
-}
 #: Experiments that need many runs: small images and an MLP at cpu scale, the paper's setting otherwise.
 SMALL = {"smoke": SMOKE, "cpu": CPU_FASHION, "mid": MID_FASHION, "paper": PAPER}
 
@@ -65,40 +64,17 @@ def twice(config: RunConfig) -> RunConfig:
     return config.but(epochs=2 * config.epochs, lr_drops=drops)
 
 
+#: D-PSGD and AL-DSGD, each on one graph and on three.
+GOSSIP = (DPSGD, CONTROL, ONE, THREE)
 #: What the main comparison of preset mid trains.
-MAIN = (
-    "no exchange", "D-PSGD (released schedule)", "D-PSGD", "D-PSGD, three graphs", "MATCHA", "all-reduce",
-    "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA",
-)  # fmt: skip
+MAIN = ("no exchange", RELEASED, DPSGD, CONTROL, "MATCHA", "all-reduce", ONE, THREE, ON_MATCHA)
 #: What a comparison of all methods trains.
 EVERY = (
-    "no exchange",
-    "D-PSGD (released schedule)",
-    "D-PSGD",
-    "MATCHA",
-    "all-reduce",
-    "AL-DSGD on released schedule",
-    "AL-DSGD on D-PSGD",
-    "AL-DSGD on MATCHA",
-    "AL-DSGD, three graphs",
-    "AL-DSGD on MATCHA, three graphs",
-)
+    "no exchange", RELEASED, DPSGD, "MATCHA", "all-reduce",
+    ON_RELEASED, ONE, ON_MATCHA, THREE, "AL-DSGD on MATCHA, three graphs",
+)  # fmt: skip
 
 
-def every_method(base: RunConfig) -> list[Entry]:
-    """Every method on one base configuration, labelled."""
-    return [(label, method(base, label)) for label in EVERY]
-
-
-#: What ``--method fading_leaders`` is, under the name that it was chosen by.
-PROPOSED = "AL-DSGD, receiver judges, fading"
-#: Asynchronous AL-DSGD that follows a leader however old its copy is.
-ANY_AGE = "asynchronous AL-DSGD, any age"
-WAITING = "D-PSGD, combine while adapting"
-#: Asynchronous method -> the synchronous method that it is a form of.
-FORMS = {
-    "ADSGD": WAITING, "SWIFT": WAITING, "AD-PSGD": WAITING, "asynchronous server": "all-reduce",
-    "asynchronous AL-DSGD": "AL-DSGD on D-PSGD", ANY_AGE: "AL-DSGD on D-PSGD", "A2CiD2": WAITING,
-    "DOWNPOUR": "all-reduce", "LSGD, unequal steps": "LSGD", "asynchronous EASGD": "EASGD",
-    "asynchronous EAMSGD": "EAMSGD",
-}  # fmt: skip
+def side_by_side(base: RunConfig, labels: Iterable[str] = EVERY, suffix: str = "") -> list[Entry]:
+    """Return some methods on one configuration. ``suffix`` ends their labels."""
+    return [(label + suffix, method(base, label)) for label in labels]

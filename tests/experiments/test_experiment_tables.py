@@ -28,7 +28,7 @@ from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
 from experiments.searches.own_rates import FINALISTS
 from experiments.settings import CIFAR10, CIFAR100, MID, MID_SEEDS
-from experiments.shared.rates import LEADERS, LONGER, by_setting, own_rate
+from experiments.shared.rates import LONGER, by_setting, own_rate
 from experiments.shared.scales import (
     MID_FASHION,
     PROPOSED,
@@ -290,7 +290,7 @@ def test_own_rates_are_the_best_of_their_grids_and_lie_inside_them():
 
 def test_rates_of_leaders_are_the_best_of_their_grids_and_lie_inside_them():
     runs, best = search("leader_rates")
-    for condition, rates in LEADERS.items():
+    for condition, rates in by_setting("leader_rates").items():
         for label, rate in rates.items():
             grid = tried(runs, condition, label)
             assert best[condition][label] == rate and len(grid) >= 4, (condition, label)

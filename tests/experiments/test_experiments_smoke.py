@@ -34,7 +34,7 @@ from experiments.running.placement import Placement, jobs_of
 from experiments.running.side_by_side import train_in_pool, work
 from experiments.settings import CPU
 from experiments.shared.scales import EVERY
-from experiments.studies.common.heterogeneous import spread_rates
+from experiments.studies.common.conditions import spread_rates
 from experiments.study.catalogue import study_named, with_extended
 from tests.helpers import warm
 

@@ -4,25 +4,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from aldsgd.graphs import Topology, parse_set
+from aldsgd.support.errors import amount
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import method
 
-#: The two methods that preset long of ``final_accuracy`` compares, and its control.
-HEADLINE = ("D-PSGD", "AL-DSGD, three graphs")
-CONTROL = "D-PSGD, three graphs"
 
-
-def cell(base: RunConfig, label: str, level: str, graphs: int) -> RunConfig:
-    """Return the run of one method at one sparsity level, with this many rotating graphs."""
-    return on_graphs(method(base, label).but(graph=f"paper:{level}"), graphs)
-
-
-def of_graphs(label: str, graphs: int) -> str:
-    """Return the name that ``rates.csv`` has for a method on this many graphs."""
-    if graphs != 3:
-        return label
-    return "AL-DSGD, three graphs" if label == "AL-DSGD on D-PSGD" else f"{label}, three graphs"
+def on_level(base: RunConfig, label: str, level: str, graphs: int) -> tuple[str, RunConfig]:
+    """Return a method on some rotating graphs of a sparsity level, labelled like "MATCHA, 2 graphs, 69.2 %"."""
+    config = on_graphs(method(base, label).but(graph=f"paper:{level}"), graphs)
+    return f"{label}, {amount(graphs, 'graph')}, {level} %", config
 
 
 def islands(config: Mapping[str, Any]) -> list[list[int]]:

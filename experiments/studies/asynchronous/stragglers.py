@@ -43,12 +43,19 @@ from experiments.report.study_table import MEAN, WORST, by_label, study_runs, ve
 from experiments.running.configuration import DEFAULTS, RunConfig
 from experiments.running.script import script
 from experiments.settings import PAPER, SMOKE
-from experiments.shared.scales import CPU_FASHION, FORMS, Entry, method
+from experiments.shared.scales import CPU_FASHION, ONE, Entry, method
 
 CPU = CPU_FASHION.but(
     train_images=3000, test_images=1000, epochs=4, lr_drops=((2, 0.1), (3, 0.1)), eval_every=1, interim_images=200
 )
 BASES = {"smoke": SMOKE, "cpu": CPU, "paper": PAPER}
+WAITING = "D-PSGD, combine while adapting"
+#: Asynchronous method -> the synchronous method that it is a form of.
+FORMS = {
+    "ADSGD": WAITING, "SWIFT": WAITING, "AD-PSGD": WAITING, "asynchronous server": "all-reduce",
+    "asynchronous AL-DSGD": ONE, "asynchronous AL-DSGD, any age": ONE, "A2CiD2": WAITING, "DOWNPOUR": "all-reduce",
+    "LSGD, unequal steps": "LSGD", "asynchronous EASGD": "EASGD", "asynchronous EAMSGD": "EAMSGD",
+}  # fmt: skip
 METHODS = (*dict.fromkeys(FORMS.values()), *FORMS)
 #: The methods that preset smoke leaves out.
 FURTHER = (

@@ -6,20 +6,21 @@ import pandas as pd
 
 from aldsgd.tables.means import GAIN
 from aldsgd.tables.paired import Measure, differences
-from experiments.report.study_table import MEGABYTES, RATE, REFERENCE, SECONDS, beside_dpsgd, versus
+from experiments.report.study_table import MEGABYTES, RATE, SECONDS, beside_dpsgd, versus
+from experiments.shared.scales import DPSGD
 
 
 def _over_conditions(runs: pd.DataFrame) -> pd.Series:
     """Return the worst worker's gain over D-PSGD, averaged for each seed that has it under all of the conditions."""
-    gains = differences(runs, "worst", versus(variant=REFERENCE)).groupby(["variant", "seed"])["value"]
+    gains = differences(runs, "worst", versus(variant=DPSGD)).groupby(["variant", "seed"])["value"]
     count = runs["condition"].nunique()
     means = runs.join(gains.mean().where(gains.count() == count).rename("gain"), on=["variant", "seed"])["gain"]
-    return means.where((runs["variant"] != REFERENCE) & (count > 1))
+    return means.where((runs["variant"] != DPSGD) & (count > 1))
 
 
 def _relative_time(runs: pd.DataFrame) -> pd.Series:
     """Return the modelled time divided by that of D-PSGD, each summed over the seeds that both have."""
-    pairs = differences(runs, "seconds", versus(family=REFERENCE)).groupby("method")[["seconds", "value"]].sum()
+    pairs = differences(runs, "seconds", versus(family=DPSGD)).groupby("method")[["seconds", "value"]].sum()
     return runs["method"].map(pairs["seconds"] / (pairs["seconds"] - pairs["value"]))
 
 

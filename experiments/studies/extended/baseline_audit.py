@@ -8,16 +8,15 @@ from itertools import product
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.tables.paired import Measure
-from experiments.report.study_table import MEGABYTES, MINUS_AUTHORS, RELEASED, beside_dpsgd, of_run, versus
+from experiments.report.study_table import MEGABYTES, MINUS_AUTHORS, beside_dpsgd, of_run, versus
 from experiments.settings import CIFAR10, MID, MID_SEEDS
-from experiments.shared.scales import Entry, method
+from experiments.shared.scales import DPSGD, ON_RELEASED, ONE, RELEASED, THREE, Entry, method
 from experiments.shared.setups.paper import islands
 
 SEEDS = MID_SEEDS
-ON_RELEASED = "AL-DSGD on released schedule"
-COMPARED = ("D-PSGD (released schedule)", "D-PSGD", ON_RELEASED, "AL-DSGD on D-PSGD")
+COMPARED = (RELEASED, DPSGD, ON_RELEASED, ONE)
 #: Preset mid trains AL-DSGD with three graphs, as the paper describes it, instead of one.
-CLAIMED = (*COMPARED[:3], "AL-DSGD, three graphs")
+CLAIMED = (*COMPARED[:3], THREE)
 #: (sparsity level, initial models)
 CASES = (("53.8", "different"), ("53.8", "same"), ("100", "different"))
 

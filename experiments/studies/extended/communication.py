@@ -17,10 +17,10 @@ from experiments.report.paper.equal_rates import dpsgd_target
 from experiments.report.study_table import by_label
 from experiments.settings import CIFAR10, MID, MID_SEEDS
 from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import EVERY, MAIN, TWICE, Entry, method, twice
+from experiments.shared.scales import DPSGD, EVERY, MAIN, ON_RELEASED, ONE, TWICE, Entry, side_by_side, twice
 
 SEEDS = MID_SEEDS
-COMPARED = [label for label in EVERY if label not in ("no exchange", "AL-DSGD on released schedule")]
+COMPARED = [*(label for label in EVERY if label not in ("no exchange", ON_RELEASED)), "AL-DSGD, printed order"]
 #: (Gb/s, latency in microseconds) of the links on which the time is modelled.
 LINKS = ((1, 50), (10, 50), (100, 50), (10, 5), (10, 500))
 
@@ -33,11 +33,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         matcha = entries[labels.index("MATCHA")][1]
         return [*entries, (f"MATCHA, {TWICE}", twice(matcha), TWICE)]
     base = CIFAR10[preset].but(seed=seed)
-    return [
-        *((label, method(base, label)) for label in COMPARED),
-        ("AL-DSGD, printed order", method(base, "AL-DSGD, printed order")),
-        *((f"{label}, ring", method(base, label).but(graph="ring")) for label in ("D-PSGD", "AL-DSGD on D-PSGD")),
-    ]
+    return side_by_side(base, COMPARED) + side_by_side(base.but(graph="ring"), (DPSGD, ONE), ", ring")
 
 
 def model_bytes(runs: pd.DataFrame) -> pd.Series:

@@ -10,7 +10,7 @@ from experiments.report.paper import batchnorm
 from experiments.report.study_table import MEGABYTES, SECONDS, base_algorithm, by_label, versus
 from experiments.settings import CIFAR10, MID, MID_SEEDS
 from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import MAIN, Entry, every_method
+from experiments.shared.scales import MAIN, Entry, side_by_side
 
 SEEDS = MID_SEEDS
 
@@ -21,7 +21,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         three = batchnorm.three_runs(batchnorm.BOTH_KINDS.but(seed=seed))
         both = [(label, config, batchnorm.COMPARISON) for label, config in three.items()]
         return [*at_own_rates("resnet_small", MID.but(seed=seed), MAIN), *both]
-    return every_method(CIFAR10[preset].but(seed=seed))
+    return side_by_side(CIFAR10[preset].but(seed=seed))
 
 
 _by_label = by_label(

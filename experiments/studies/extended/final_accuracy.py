@@ -40,7 +40,7 @@ from experiments.report.evaluations import (
 from experiments.report.study_table import AT_RATES, MINUS_AUTHORS, beside_dpsgd
 from experiments.settings import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
-from experiments.shared.scales import CONTROL, DPSGD, MAIN, ONE, THREE, Entry, every_method, method
+from experiments.shared.scales import CONTROL, DPSGD, MAIN, ONE, THREE, Entry, side_by_side
 from experiments.studies.extended.main_result import LONG_SEEDS, MARGIN
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
@@ -49,7 +49,7 @@ SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Return the runs: every standard method, on both datasets or, at preset mid, at two learning rates."""
     if preset == "long":
-        return [(label, method(LONG.but(seed=seed), label)) for label in (DPSGD, THREE, CONTROL)]
+        return side_by_side(LONG.but(seed=seed), (DPSGD, THREE, CONTROL))
     if preset == "mid":
         base = MID.but(seed=seed)
         tuned = at_own_rates("resnet_small", base, MAIN)
@@ -57,9 +57,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     bases = {"CIFAR-10": CIFAR10[preset], "CIFAR-100": CIFAR100[preset]}
     if preset == "smoke":
         bases = {f"{base.dataset}, {base.model}": base for base in bases.values()}
-    return [
-        (f"{entry[0]}, {name}", entry[1]) for name, base in bases.items() for entry in every_method(base.but(seed=seed))
-    ]
+    return [entry for name, base in bases.items() for entry in side_by_side(base.but(seed=seed), suffix=f", {name}")]
 
 
 def headline(log: pd.DataFrame) -> str:

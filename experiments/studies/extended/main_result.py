@@ -23,7 +23,6 @@ The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus 
 import pandas as pd
 
 from aldsgd.logs import last_epoch
-from aldsgd.support.installation import folder
 from aldsgd.support.statistics import MIN_PAIRS, Interval, position
 from aldsgd.tables.cells import Cell, Table
 from aldsgd.tables.means import table_of_lines
@@ -32,27 +31,25 @@ from aldsgd.tables.setting import describe_setting, listed
 from experiments.report.evaluations import JUDGED_GAIN, cell_of, difference, select
 from experiments.report.study_table import ENDS, MEGABYTES, describe_values, study_runs, title_of
 from experiments.settings import CIFAR10, MID_SEEDS
-from experiments.shared.scales import Entry, method
+from experiments.shared.scales import ON_RELEASED, RELEASED, Entry, method
 from experiments.shared.setups.paper import islands
 
 SEEDS = MID_SEEDS | {"long": (0,)}
 #: A gain must exceed 1.5 points to count, and preset long needs three seeds for a verdict (docs/preregistration.md).
 MARGIN, LONG_SEEDS = 0.015, 3
-PLAIN, LED = "D-PSGD (released schedule)", "AL-DSGD on released schedule"
 IN_TURN = {1: "graph A", 2: "graphs A and B"}
 #: What is added -> (method, number of graphs) of the runs with it, and of those without it.
 ADDED = {
-    "what rotation adds, without leaders": ((PLAIN, 2), (PLAIN, 1)),
-    f"what leaders add, {IN_TURN[2]}": ((LED, 2), (PLAIN, 2)),
-    f"what leaders add, {IN_TURN[1]}": ((LED, 1), (PLAIN, 1)),
-    "AL-DSGD, graphs A and B, minus D-PSGD, graph A": ((LED, 2), (PLAIN, 1)),
+    "what rotation adds, without leaders": ((RELEASED, 2), (RELEASED, 1)),
+    f"what leaders add, {IN_TURN[2]}": ((ON_RELEASED, 2), (RELEASED, 2)),
+    f"what leaders add, {IN_TURN[1]}": ((ON_RELEASED, 1), (RELEASED, 1)),
+    "AL-DSGD, graphs A and B, minus D-PSGD, graph A": ((ON_RELEASED, 2), (RELEASED, 1)),
 }
 ROTATION, LEADERS, ALONE, PAIRED = ADDED
 #: Over 200 epochs, a second graph explains the published gain if it adds half of the smallest one that was announced.
 HALF = 0.024
-#: Column -> the measure under which the authors announced its gain.
-ANNOUNCED = {"worst worker": "worst worker", "mean worker": "output model", "averaged model": "output model"}
-REPORTED = folder() / "results" / "reported"
+#: The range of the gains that the authors announced over time (results/reported/announced.csv).
+ANNOUNCED = {"worst worker": "+4.8 to 5.8", "mean worker": "+2.1", "averaged model": "+2.1"}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -61,7 +58,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     entries: list[Entry] = [
         (f"{label}, {graph_names}", method(base, label).but(graphs=num_graphs))
         for num_graphs, graph_names in IN_TURN.items()
-        for label in (PLAIN, LED)
+        for label in (RELEASED, ON_RELEASED)
     ]
     return entries[:-1] if preset == "long" else entries
 
@@ -108,13 +105,6 @@ def long_verdicts(runs: pd.DataFrame) -> str:
     return " ".join(sentences)
 
 
-def announced() -> dict[str, str]:
-    """Return column -> the range of the gains that the authors announced over time, such as "+4.8 to 5.8"."""
-    gains = pd.read_csv(REPORTED / "announced.csv", comment="#").groupby("measure")["points"]
-    ranges = {measure: " to ".join(f"{end:g}" for end in sorted({own.min(), own.max()})) for measure, own in gains}
-    return {column: f"+{ranges[measure]}" for column, measure in ANNOUNCED.items()}
-
-
 def table(log: pd.DataFrame) -> Table:
     """Return a line for each label, and then what rotation and leaders add."""
     runs, ends = study_runs(log), last_epoch(log)
@@ -130,7 +120,7 @@ def table(log: pd.DataFrame) -> Table:
             cells = {each.heading: cell_of(added(runs, what, str(each.value)), JUDGED_GAIN) for each in measures}
             lines.append({"configuration": what, "seeds": Cell(gain.n), **cells})
     if added(runs, PAIRED):
-        lines.append({"configuration": "the gain that was announced", **announced()})
+        lines.append({"configuration": "the gain that was announced", **ANNOUNCED})
     note = (
         f"D-PSGD uses the authors' schedule here. On graph A alone, it disconnects workers {listed(apart)} from the "
         "others. MB sent: 10⁶ bytes sent by all workers together."

@@ -7,7 +7,6 @@ from itertools import product
 
 import pandas as pd
 
-from aldsgd.support.errors import amount
 from aldsgd.tables.cells import UNKNOWN, Cell, Table
 from aldsgd.tables.means import Column, Line, table_of_lines
 from aldsgd.tables.setting import describe_setting, level_name
@@ -15,8 +14,8 @@ from experiments.report.evaluations import JUDGED_GAIN, PERCENT, cell_of, differ
 from experiments.report.study_table import describe_values, study_runs, title_of
 from experiments.settings import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.rates import own_rate
-from experiments.shared.scales import DPSGD, MID_CNN, ONE, Entry
-from experiments.shared.setups.paper import cell, of_graphs
+from experiments.shared.scales import CONTROL, DPSGD, MID_CNN, ONE, THREE, Entry
+from experiments.shared.setups.paper import on_level
 
 SEEDS = MID_SEEDS
 COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA")
@@ -24,18 +23,15 @@ COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA")
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Return the runs, labelled like "MATCHA, 2 graphs, 69.2 %"."""
-    entries: list[Entry] = []
-    if preset == "mid":
-        for level, num_graphs, name in product(("100", "38.5"), (1, 3), ("D-PSGD", "AL-DSGD on D-PSGD")):
-            base = MID_CNN.but(seed=seed, lr=own_rate(f"cnn, {level} %", of_graphs(name, num_graphs)))
-            entries.append(
-                (f"{name}, {amount(num_graphs, 'graph')}, {level} %", cell(base, name, level, num_graphs), level)
-            )
-    else:
+    if preset != "mid":
         base = CIFAR10[preset].but(seed=seed)
-        for level, num_graphs, name in product(LEVELS, (1, 2, 3), COMPARED):
-            entries.append((f"{name}, {amount(num_graphs, 'graph')}, {level} %", cell(base, name, level, num_graphs)))
-    return entries
+        return [on_level(base, name, level, graphs) for level, graphs, name in product(LEVELS, (1, 2, 3), COMPARED)]
+    variants = {(DPSGD, 1): DPSGD, (ONE, 1): ONE, (DPSGD, 3): CONTROL, (ONE, 3): THREE}
+    return [
+        (*on_level(MID_CNN.but(seed=seed, lr=own_rate(f"cnn, {level} %", variant)), name, level, graphs), level)
+        for level in ("100", "38.5")
+        for (name, graphs), variant in variants.items()
+    ]
 
 
 def table(log: pd.DataFrame) -> Table:
@@ -63,8 +59,6 @@ def table(log: pd.DataFrame) -> Table:
         "Accuracy of the worst worker. Leaders: AL-DSGD minus its base algorithm on the same graphs. Rotation "
         "alone: D-PSGD minus D-PSGD on one graph. Both: AL-DSGD minus D-PSGD on one graph."
     )
-    caption, plotted = (
-        f"{describe_setting(log)} {note} {describe_values(runs)}",
-        (DPSGD, "leaders, on D-PSGD", "rotation alone"),
-    )
+    caption = f"{describe_setting(log)} {note} {describe_values(runs)}"
+    plotted = DPSGD, "leaders, on D-PSGD", "rotation alone"
     return table_of_lines(caption, lines, title=title_of(log), plotted=plotted, concise=False)

@@ -23,25 +23,19 @@ Cost: one CPU core; 210 runs of about 3 s, 11 minutes in total. Preset mid: 490 
 from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
 from experiments.settings import SEEDS as OTHERS
-from experiments.shared.scales import MID_FASHION, SMALL, Entry, method
-from experiments.studies.common.heterogeneous import COMPARED, MID_COMPARED, at_rate, conditions
+from experiments.shared.rates import own_rate
+from experiments.shared.scales import SMALL, Entry
+from experiments.studies.common.conditions import HETEROGENEOUS, HETEROGENEOUS_METHODS, compared
 
 SEEDS = OTHERS | {"mid": tuple(range(10))}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method under every condition, labelled "MATCHA, noise at 4"; in preset mid each at its own rate."""
+    base, methods = SMALL[preset].but(seed=seed), HETEROGENEOUS_METHODS
     if preset == "mid":
-        return [
-            (f"{label}, {name}", method(conditions(at_rate(label, name, seed))[name], label), name)
-            for name in conditions(MID_FASHION)
-            for label in MID_COMPARED
-        ]
-    return [
-        (f"{label}, {name}", method(base, label))
-        for name, base in conditions(SMALL[preset].but(seed=seed)).items()
-        for label in COMPARED
-    ]
+        return compared(base, HETEROGENEOUS, methods, lambda name, label: own_rate(f"fashionmnist, {name}", label))
+    return [entry[:2] for entry in compared(base, HETEROGENEOUS, methods[:-1])]
 
 
 table = beside_dpsgd()

@@ -16,7 +16,7 @@ Cost: one CPU core; 150 runs of about 3 s, 8 minutes in total.
 
 from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
-from experiments.shared.scales import SMALL, Entry, every_method
+from experiments.shared.scales import SMALL, Entry, side_by_side
 
 ALPHAS = (10.0, 1.0, 0.1)
 #: A floor under the shards; digits are too few for the same one.
@@ -25,13 +25,10 @@ SMALLEST = {"smoke": 2, "cpu": 32, "paper": 32}
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method at every alpha, labelled "MATCHA, alpha 0.1"."""
-    return [
-        (f"{label}, alpha {alpha:g}", config)
-        for alpha in ALPHAS
-        for label, config in every_method(
-            SMALL[preset].but(split="dirichlet", dirichlet_alpha=alpha, min_shard=SMALLEST[preset], seed=seed)
-        )
-    ]
+    base, entries = SMALL[preset].but(split="dirichlet", min_shard=SMALLEST[preset], seed=seed), []
+    for alpha in ALPHAS:
+        entries += side_by_side(base.but(dirichlet_alpha=alpha), suffix=f", alpha {alpha:g}")
+    return entries
 
 
 table = beside_dpsgd()

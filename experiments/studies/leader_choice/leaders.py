@@ -29,16 +29,21 @@ Cost: one CPU core; 770 runs of about 1.5 s.
 """
 
 from experiments.running.script import script
-from experiments.shared.scales import Entry
-from experiments.studies.common.leader_studies import FAMILIES_COMPARED as COMPARED
-from experiments.studies.common.leader_studies import SEEDS, compared
-from experiments.studies.common.leader_studies import family_conditions as conditions
+from experiments.settings import PAPER, SMOKE
+from experiments.shared.rates import leader_rate
+from experiments.shared.scales import LEADING, Entry
+from experiments.studies.common.conditions import LEADERS, LEADERS_METHODS, compared
 from experiments.studies.common.leader_table import table
+
+SEEDS = {"smoke": (0, 1), "cpu": tuple(range(10)), "paper": (0, 1, 2, 3, 4)}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method under every condition, labelled "LSGD, noise at 4"."""
-    return compared(preset, seed, COMPARED, conditions)
+    if preset == "smoke":
+        return compared(SMOKE.but(seed=seed), LEADERS[:1], LEADERS_METHODS)
+    base, rate = (LEADING, leader_rate) if preset == "cpu" else (PAPER, None)
+    return compared(base.but(seed=seed), LEADERS, LEADERS_METHODS, rate)
 
 
 if __name__ == "__main__":

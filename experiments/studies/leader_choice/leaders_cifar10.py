@@ -23,21 +23,20 @@ Cost: one CPU core; 105 runs of about 15 s.
 
 from experiments.running.script import script
 from experiments.settings import CPU, SMOKE
-from experiments.shared.rates import LEADERS
+from experiments.shared.rates import leader_rate
 from experiments.shared.scales import Entry
-from experiments.studies.common.leader_studies import CIFAR10_COMPARED as COMPARED
-from experiments.studies.common.leader_studies import CIFAR10_SEARCH as CHOSEN
-from experiments.studies.common.leader_studies import compared, conditions
+from experiments.studies.common.conditions import CIFAR10, CIFAR10_METHODS, compared
 from experiments.studies.common.leader_table import table
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4)}
-BASES = {"smoke": SMOKE, "cpu": CPU.but(eval_every=CPU.epochs)}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method under every condition, labelled "LSGD, identical"."""
-    rates = dict.fromkeys(conditions(SMOKE), LEADERS.get(CHOSEN, {}))
-    return compared(preset, seed, COMPARED, conditions, BASES, rates)
+    if preset == "smoke":
+        return compared(SMOKE.but(seed=seed), CIFAR10[:1], CIFAR10_METHODS)
+    base = CPU.but(eval_every=CPU.epochs, seed=seed)
+    return compared(base, CIFAR10, CIFAR10_METHODS, lambda _, label: leader_rate("cifar10", label))
 
 
 if __name__ == "__main__":

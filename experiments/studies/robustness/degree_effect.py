@@ -14,31 +14,26 @@ runs of ``sparsity``, so nothing is trained if they are already recorded.
 """
 
 from functools import partial
+from itertools import product
 
 import numpy as np
 import pandas as pd
 
 from aldsgd.records.runs import Run
-from aldsgd.support.errors import amount
 from aldsgd.tables.means import Column
 from aldsgd.tables.paired import Measure
 from experiments.report.study_table import by_label, of_run
 from experiments.running.record import graph_of
 from experiments.running.script import script
 from experiments.settings import CIFAR10
-from experiments.shared.scales import Entry
-from experiments.shared.setups.paper import cell
+from experiments.shared.scales import DPSGD, ONE, Entry
+from experiments.shared.setups.paper import on_level
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Two methods, two levels, one and three graphs, labelled as in ``sparsity``."""
-    base = CIFAR10[preset].but(seed=seed)
-    return [
-        (f"{label}, {amount(graphs, 'graph')}, {level} %", cell(base, label, level, graphs))
-        for level in ("100", "53.8")
-        for label in ("D-PSGD", "AL-DSGD on D-PSGD")
-        for graphs in (1, 3)
-    ]
+    base, cases = CIFAR10[preset].but(seed=seed), product(("100", "53.8"), (DPSGD, ONE), (1, 3))
+    return [on_level(base, label, level, graphs) for level, label, graphs in cases]
 
 
 def by_degree(run: Run) -> tuple[np.ndarray, np.ndarray]:

@@ -30,29 +30,27 @@ Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shar
 """
 
 from aldsgd.tables.paired import Measure
-from experiments.report.study_table import AVERAGED, MEGABYTES, RATE, REFERENCE, WORST, by_label, versus
+from experiments.report.study_table import AVERAGED, MEGABYTES, RATE, WORST, by_label, versus
 from experiments.running.script import script
 from experiments.settings import MID, SMOKE
 from experiments.shared.rates import OWN_RATES, at_own_rates, own_rate
-from experiments.shared.scales import OTHERWISE, Entry, method
-from experiments.shared.setups.paper import CONTROL, HEADLINE
+from experiments.shared.scales import CONTROL, DPSGD, OTHERWISE, THREE, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 #: The rate at which D-PSGD ends highest on the test images, of those that are recorded, on one graph and on three.
 LUCKIEST = 1.6
-THREE = "AL-DSGD, three graphs"
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """The headline pair; with the first five seeds also the others."""
     base = (MID if preset == "mid" else SMOKE).but(seed=seed)
     if seed >= 5:
-        return at_own_rates("resnet_small", base, HEADLINE)
+        return at_own_rates("resnet_small", base, (DPSGD, THREE))
     others = {(THREE, "rate 0.8"): base.but(lr=0.8)}
-    others |= {(label, f"rate {LUCKIEST}"): base.but(lr=LUCKIEST) for label in (REFERENCE, CONTROL)}
+    others |= {(label, f"rate {LUCKIEST}"): base.but(lr=LUCKIEST) for label in (DPSGD, CONTROL)}
     others |= {(THREE, name): base.but(lr=own_rate(name, THREE), **changes) for name, changes in OTHERWISE.items()}
     return [
-        *at_own_rates("resnet_small", base, (*HEADLINE, CONTROL)),
+        *at_own_rates("resnet_small", base, (DPSGD, THREE, CONTROL)),
         *((f"{label}, {name}", method(config, label), OWN_RATES) for (label, name), config in others.items()),
     ]
 
@@ -63,8 +61,8 @@ def minus(end: Measure, variant: str, lr: float | None = None) -> Measure:
     return Measure(f"{end.heading}, minus {variant} at {rate:g}", end.value, versus(variant=variant, lr=rate))
 
 
-GAINS = [minus(WORST, variant, lr) for variant in (REFERENCE, CONTROL) for lr in (None, LUCKIEST)]
-table = by_label([RATE, WORST, AVERAGED, MEGABYTES, minus(AVERAGED, REFERENCE), *GAINS])
+GAINS = [minus(WORST, variant, lr) for variant in (DPSGD, CONTROL) for lr in (None, LUCKIEST)]
+table = by_label([RATE, WORST, AVERAGED, MEGABYTES, minus(AVERAGED, DPSGD), *GAINS])
 
 
 if __name__ == "__main__":

@@ -16,54 +16,33 @@ Cost: one CPU core; 80 runs of 2 to 10 minutes, some of them shared with ``final
 ``sparsity``.
 """
 
-from itertools import product
-
 from experiments.report.study_table import AT_RATES, beside_dpsgd
-from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.settings import MID, SMOKE
+from experiments.shared.comparisons import on_graphs
 from experiments.shared.rates import OWN_RATES
-from experiments.shared.scales import MID_CNN, Entry, method
-from experiments.shared.setups.paper import cell, of_graphs
+from experiments.shared.scales import CONTROL, DPSGD, MID_CNN, ON_MATCHA, ONE, RELEASED, THREE, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}
 #: Method -> the best rate at half the epochs: of the main comparison, and by level of those on other graphs.
-MAIN = {
-    "D-PSGD (released schedule)": 0.2,
-    "D-PSGD": 1.6,
-    "D-PSGD, three graphs": 1.6,
-    "MATCHA": 0.2,
-    "all-reduce": 0.8,
-    "AL-DSGD on D-PSGD": 0.8,
-    "AL-DSGD, three graphs": 1.6,
-    "AL-DSGD on MATCHA": 0.2,
-}
+MAIN = {RELEASED: 0.2, DPSGD: 1.6, CONTROL: 1.6, "MATCHA": 0.2, "all-reduce": 0.8, ONE: 0.8, THREE: 1.6, ON_MATCHA: 0.2}
 LEVELS = {
-    "100": {
-        "D-PSGD": 1.6, "D-PSGD, three graphs": 1.6, "AL-DSGD on D-PSGD": 0.8, "AL-DSGD, three graphs": 1.6,
-    },
-    "38.5": {
-        "D-PSGD": 0.8, "D-PSGD, three graphs": 0.4, "AL-DSGD on D-PSGD": 0.8, "AL-DSGD, three graphs": 0.4,
-    },
-}  # fmt: skip
-
-
-def on_graphs(base: RunConfig, level: str) -> list[Entry]:
-    """The methods on one and on three graphs of a level."""
-    found: list[Entry] = []
-    for family, graphs in product(("D-PSGD", "AL-DSGD on D-PSGD"), (1, 3)):
-        label = of_graphs(family, graphs)
-        found.append((f"{label}, {level} %", cell(base.but(lr=LEVELS[level][label]), family, level, graphs), level))
-    return found
+    "100": {DPSGD: 1.6, CONTROL: 1.6, ONE: 0.8, THREE: 1.6},
+    "38.5": {DPSGD: 0.8, CONTROL: 0.4, ONE: 0.8, THREE: 0.4},
+}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """The main comparison, each method at its own rate, and other graphs under their level, as the primary
     comparisons look for them."""
-    if preset == "mid":
-        main = [(label, method(MID.but(lr=rate, seed=seed), label), OWN_RATES) for label, rate in MAIN.items()]
-        return main + [entry for level in LEVELS for entry in on_graphs(MID_CNN.but(seed=seed), level)]
-    return [(label, method(SMOKE.but(seed=seed), label), OWN_RATES) for label in ("D-PSGD", "AL-DSGD, three graphs")]
+    if preset == "smoke":
+        return [(label, method(SMOKE.but(seed=seed), label), OWN_RATES) for label in (DPSGD, THREE)]
+    runs: list[Entry] = [(label, method(MID.but(lr=lr, seed=seed), label), OWN_RATES) for label, lr in MAIN.items()]
+    for level, rates in LEVELS.items():
+        for label, lr in rates.items():
+            config = method(MID_CNN.but(graph=f"paper:{level}", lr=lr, seed=seed), label)
+            runs.append((f"{label}, {level} %", on_graphs(config, config.graphs), level))
+    return runs
 
 
 table = beside_dpsgd(*AT_RATES, graphs=1)

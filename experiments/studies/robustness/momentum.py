@@ -24,10 +24,10 @@ from experiments.report.study_table import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.settings import SMOKE
 from experiments.shared.rates import at_own_rates, at_shared_rate, own_rate
-from experiments.shared.scales import MOMENTUM, Entry, method
+from experiments.shared.scales import GOSSIP, MOMENTUM, Entry, method, side_by_side
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}
-COMPARED = ("D-PSGD", "D-PSGD, three graphs", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "all-reduce")
+COMPARED = (*GOSSIP, "all-reduce")
 #: The rates of the named comparison when the two methods had different grids.
 FIRST = {"D-PSGD": 0.08, "AL-DSGD, three graphs": 0.32}
 
@@ -40,7 +40,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         shared = at_shared_rate(base.but(lr=own_rate("momentum", "D-PSGD")), COMPARED)
         return [*at_own_rates("momentum", base, COMPARED), *shared, *first]
     base = SMOKE.but(momentum=0.9, nesterov=True, schedule="cosine", lr=0.01, seed=seed)
-    return [(label, method(base, label)) for label in COMPARED]
+    return side_by_side(base, COMPARED)
 
 
 table = beside_dpsgd(*AT_RATES, graphs=1)

@@ -29,33 +29,27 @@ from aldsgd.tables.headings import shown_label
 from aldsgd.tables.means import table_of_lines
 from aldsgd.tables.paired import Measure, paired_lines
 from aldsgd.tables.setting import describe_setting
-from experiments.report.study_table import MEAN, REFERENCE, by_label, describe_values, study_runs, title_of, versus
+from experiments.report.study_table import MEAN, by_label, describe_values, study_runs, title_of, versus
 from experiments.report.tables.searches import best_rows
 from experiments.running.script import script
-from experiments.shared.scales import SMALL, Entry, method
+from experiments.shared.scales import DPSGD, ON_MATCHA, ONE, RELEASED, SMALL, THREE, Entry, method
 from experiments.shared.setups.paper import sweep_of
 
 COEFFICIENTS = {preset: (0.0, 0.3, 0.6, 0.9, 1.25) for preset in ("cpu", "paper")} | {"smoke": (0.0, 1.25)}
 RATES = {"smoke": (0.5, 2), "cpu": (0.25, 0.5, 1, 2, 4, 8), "paper": (0.25, 0.5, 1, 2, 4, 8)}  # times the preset's lr
-COMPARED = (
-    "D-PSGD (released schedule)", "D-PSGD", "MATCHA", "all-reduce",
-    "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA", "AL-DSGD, three graphs",
-)  # fmt: skip
+COMPARED = (RELEASED, DPSGD, "MATCHA", "all-reduce", ONE, ON_MATCHA, THREE)
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """The two maps, labelled "c 0.3 0.6" and "p 0.3 0.6", then "MATCHA, lr 0.4"."""
     base, grid = SMALL[preset].but(seed=seed), COEFFICIENTS[preset]
+    rates = [base.lr * factor for factor in RATES[preset]]
     weights = method(base, "AL-DSGD on D-PSGD").but(p1=0.0, p2=0.0)
     force = method(base, "AL-DSGD on D-PSGD").but(c1=0.0, c2=0.0, order="printed")
     return [
         *((f"c {a:g} {b:g}", weights.but(c1=a, c2=b)) for a in grid for b in grid),
         *((f"p {a:g} {b:g}", force.but(p1=a, p2=b)) for a in grid for b in grid),
-        *(
-            (f"{label}, lr {base.lr * factor:g}", method(base, label).but(lr=base.lr * factor))
-            for label in COMPARED
-            for factor in RATES[preset]
-        ),
+        *((f"{label}, lr {lr:g}", method(base, label).but(lr=lr)) for label in COMPARED for lr in rates),
     ]
 
 
@@ -69,7 +63,7 @@ def table(log: pd.DataFrame) -> Table:
     best = runs[runs["method"].isin(best_rows(runs, ["variant"])["method"])]
     gains = [
         Measure("best learning rate", "lr", form="{:g}"),
-        Measure("minus D-PSGD, each at its best learning rate", "mean", versus(variant=REFERENCE)),
+        Measure("minus D-PSGD, each at its best learning rate", "mean", versus(variant=DPSGD)),
     ]
     lines = {line["configuration"]: line for line in paired_lines(best, [], ["configuration"], with_seeds=True)}
     parts = [(own, [MEAN._replace(heading=f"lr {rate:g}")]) for rate, own in runs.groupby("lr")]

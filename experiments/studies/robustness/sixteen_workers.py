@@ -17,7 +17,7 @@ Cost: one CPU core; 100 runs of about 3 s, 5 minutes in total.
 
 from experiments.report.study_table import beside_dpsgd
 from experiments.running.script import script
-from experiments.shared.scales import SMALL, Entry, method
+from experiments.shared.scales import SMALL, Entry, side_by_side
 
 COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA", "AL-DSGD, three graphs")
 
@@ -25,11 +25,7 @@ COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA", "AL-DS
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method on every graph, labelled "MATCHA, graph 2"."""
     base = SMALL[preset].but(workers=16, seed=seed)
-    return [
-        (f"{label}, graph {k}", method(base, label).but(graph=f"matcha:{k}"))
-        for k in (1, 2, 3, 4)
-        for label in COMPARED
-    ]
+    return [run for k in (1, 2, 3, 4) for run in side_by_side(base.but(graph=f"matcha:{k}"), COMPARED, f", graph {k}")]
 
 
 table = beside_dpsgd()
