@@ -157,7 +157,7 @@ def rows_of(runs: Iterable[Run]) -> pd.DataFrame:
         words = (first.name, first.mark) if isinstance(first, ForeignRun) else (with_edits(_label(first), config), "")
         rows.append((*words, group, config, recorded))
         numbers = [(name, value) for name, value in sorted(config.items()) if isinstance(value, int | float)]
-        method = variant.partition(",")[0] != DPSGD, variant != REFERENCE, variant, "edits" in config
+        method = variant.partition(",")[0] != DPSGD, variant != DPSGD, variant, "edits" in config
         age = recorded if any(map(_is_version, config)) else 0
         places.append((is_foreign, bool(config.get("validation")), method, numbers, age))
     frame = pd.DataFrame(rows, columns=["label", "mark", "runs", "config", "recorded"])
