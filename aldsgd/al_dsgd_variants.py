@@ -4,8 +4,8 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.method.catalogue import Look, Method, Timed, Variant
 
 
-def _variant(look: Look | None, standard=False, **changes) -> Variant:
-    return Variant({"method": "aldsgd", "core": "dpsgd", **changes}, look, standard)
+def _variant(look: Look | None, **changes) -> Variant:
+    return Variant({"method": "aldsgd", "core": "dpsgd", **changes}, look)
 
 
 #: Neither weights nor force; and the tilted W alone.
@@ -20,13 +20,11 @@ METHOD = Method.of(
     inner=True,
     place=60,
     variants={
-        "AL-DSGD on released schedule": _variant(Look("#8C564B", "<", "-"), standard=True, core="dpsgd_released"),
-        "AL-DSGD on D-PSGD": _variant(Look("#D55E00", "D", "-"), standard=True),
-        "AL-DSGD on MATCHA": _variant(Look("#CC79A7", "^", "-"), standard=True, core="matcha"),
-        "AL-DSGD, three graphs": _variant(Look("#E69F00", "*", "-", 7), standard=True, graphs=3),
-        "AL-DSGD on MATCHA, three graphs": _variant(
-            Look("#7B3294", "h", "-", 5.5), standard=True, core="matcha", graphs=3
-        ),
+        "AL-DSGD on released schedule": _variant(Look("#8C564B", "<", "-"), core="dpsgd_released"),
+        "AL-DSGD on D-PSGD": _variant(Look("#D55E00", "D", "-")),
+        "AL-DSGD on MATCHA": _variant(Look("#CC79A7", "^", "-"), core="matcha"),
+        "AL-DSGD, three graphs": _variant(Look("#E69F00", "*", "-", 7), graphs=3),
+        "AL-DSGD on MATCHA, three graphs": _variant(Look("#7B3294", "h", "-", 5.5), core="matcha", graphs=3),
         "AL-DSGD on DSGD-AC": _variant(None, core="dsgd_ac"),
         "AL-DSGD, printed order": _variant(Look("#A6761D", "8", ":", 5.5), order="printed", force_scale="one"),
         "AL-DSGD, second draw": _variant(Look("#17BECF", ">", "-"), judge="second"),

@@ -116,7 +116,7 @@ def _own(name: str) -> Method:
         entry = found if isinstance(found, Method) else from_class(name, found)
         entry = replace(entry, label=_distinct_label(entry.label, name))
         for label, variant in entry.named().items():
-            VARIANTS.setdefault(label, variant._replace(standard=False))
+            VARIANTS.setdefault(label, variant)
         _OWN[name] = found, entry
     return _OWN[name][1]
 
@@ -184,7 +184,7 @@ def label_of(run: Run) -> str:
     name, extra = str(run.config.get("method")), run.meta.get("extra", {})
     if name not in METHODS and name not in _OWN and isinstance(label := extra.get("label"), str):
         label = _distinct_label(label, name)
-        VARIANTS.setdefault(label, Variant({"method": name}, _stored_look(extra.get("look")), standard=False))
+        VARIANTS.setdefault(label, Variant({"method": name}, _stored_look(extra.get("look"))))
         _STORED_LABELS[name] = label
     return variant_of(run.config)
 

@@ -196,9 +196,9 @@ METHOD = Method(
     place=30,
     variants={
         "D-PSGD": Variant({"method": "dpsgd"}, Look("#0072B2", "o", "--")),
-        "D-PSGD, three graphs": Variant({"method": "dpsgd", "graphs": 3}, Look("#08519C", "p", "-."), standard=False),
+        "D-PSGD, three graphs": Variant({"method": "dpsgd", "graphs": 3}, Look("#08519C", "p", "-.")),
         "D-PSGD, Metropolis": Variant(
-            {"method": "dpsgd", "weights": "metropolis"}, Look("#6BAED6", (5, 0, 180), "--", 6), standard=False
+            {"method": "dpsgd", "weights": "metropolis"}, Look("#6BAED6", (5, 0, 180), "--", 6)
         ),
     },
 )

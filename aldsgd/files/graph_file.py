@@ -19,21 +19,16 @@ from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_layouts import read_table
 from aldsgd.files.graph_matrix import Weights, parse_weights, weights_of_text
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
-from aldsgd.files.graph_reading import Reading, check_size, ends_of, graph_of
+from aldsgd.files.graph_reading import Reading, check_size, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, table_of, table_of_items, table_of_neighbours
 from aldsgd.files.named_arrays import choose_matrices
-from aldsgd.files.rows import ERROR_CELL
-from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
+from aldsgd.files.stored_arrays import NPY, load_archive, to_numpy
 from aldsgd.support.errors import ConfigError, one_line, plain
 from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
 
 MOST_BYTES = 32 * MOST_EDGES
 #: numpy.savetxt writes 1,000 steps of 100 workers in 250 MB.
 MOST_WEIGHT_BYTES = 2**28
-#: The most lines of metadata above the edges, and the words before a number that is a count there, and no worker.
-MOST_METADATA, COUNTED = 20, ("nodes", "vertices", "workers", "edges", "links")
-#: A line of metadata such as "version: 2", with its name.
-PROPERTY = re.compile(r"\s*([^\W\d][\w ]*?)\s*[:=]\s*\S")
 
 
 def read_graph(path: str | Path) -> Reading:
@@ -46,7 +41,7 @@ def read_graph(path: str | Path) -> Reading:
     was_collecting = gc.isenabled()
     gc.disable()  # a large file makes a million small lists, and looking for cycles among them doubles the time
     try:
-        reading = _read_printed(text, shown) or _read_format(text) or _read_rows(text, shown)
+        reading = _read_printed(text, shown) or _read_format(text) or read_table(table_of(text, shown))
     except ConfigError:
         raise
     except Exception as error:  # each format has errors of its own
@@ -62,11 +57,10 @@ def read_graph(path: str | Path) -> Reading:
     return reading
 
 
-def read_weights(path: str | Path, key: str | None = None, on_note: Callable[[str], object] = warnings.warn) -> Weights:
+def read_weights(path: str | Path, key: str | None = None) -> Weights:
     """Read a matrix, or a sequence of matrices, with its weights. ``read_graph`` keeps only the edges of such a file.
 
-    ``key`` chooses one of the named arrays in a JSON, .npz or .pt file. If one was chosen without it, ``on_note`` gets
-    a sentence that says which.
+    ``key`` chooses one of the named arrays in a JSON, .npz or .pt file.
 
     Raises ConfigError for a file that cannot be read, or holds something other than numbers and labels.
     """
@@ -81,11 +75,7 @@ def read_weights(path: str | Path, key: str | None = None, on_note: Callable[[st
             raise ConfigError(f"{shown} has no named arrays: leave out :{plain(key)}")
         if isinstance(content, str):
             return weights_of_text(content, shown)
-        if isinstance(content, dict):
-            content, notes = choose_matrices(content, shown, key)
-            for note in notes:
-                on_note(note)
-        return Weights(content)
+        return Weights(choose_matrices(content, shown, key) if isinstance(content, dict) else content)
 
 
 def _read_printed(text: str, shown: str) -> Reading | None:
@@ -111,40 +101,6 @@ def _read_format(text: str) -> Reading | None:
     return read(text) if read else None
 
 
-def _read_rows(text: str, shown: str) -> Reading:
-    """Read rows in any layout. If they fit none, lines of metadata may stand above a list of edges."""
-    try:
-        return read_table(table_of(text, shown))
-    except ConfigError:
-        if not (count := _count_properties(text) or _count_metadata(text)):
-            raise
-    reading = read_table(table_of("\n" * count + text.split("\n", count)[-1], shown))
-    return reading._replace(notes=(f"its first {count} lines are no edges, and are left out", *reading.notes))
-
-
-def _count_properties(text: str) -> int:
-    """Count the first lines if they are several of the form "name: value", and no line below has that form or name."""
-    lines = text.split("\n")
-    count = next((i for i, line in enumerate(lines[:MOST_METADATA]) if line.strip() and not PROPERTY.match(line)), 0)
-    names, below = {match[1] for match in map(PROPERTY.match, lines[:count]) if match}, "\n".join(lines[count:])
-    is_apart = not re.search("[:=]", below) and names.isdisjoint(re.findall(r"\w+", below))
-    return count if len(names) > 1 and is_apart else 0
-
-
-def _count_metadata(text: str) -> int:
-    """Count the first lines, such as "Nodes: 4", if they are several and none can be an edge to a worker below."""
-    lines = [re.findall(r"[^\s,;:=|]+", line) for line in text.split("\n")]
-    count = next((i for i, words in enumerate(lines[:MOST_METADATA]) if words and words[0].isdecimal()), 0)
-    above, below = [words for words in lines[:count] if words], [words for words in lines[count:] if words]
-    if above and ends_of(above[-1]):  # the header of the edges
-        count = lines.index(above.pop())
-    workers = {word for words in below for word in words[:2]}
-    words_above = [word for words in above for word in words if not word.isdecimal()]
-    has_edge = any(workers.intersection(words) and words[0].lower() not in COUNTED for words in above)
-    is_plain = all(map(str.isdecimal, workers)) and not any(map(ERROR_CELL.search, words_above))
-    return count if len(above) > 1 and is_plain and not has_edge and len({words[0] for words in above}) > 1 else 0
-
-
 def _as_rows(stored: Any, shown: str) -> str:
     """Return the only array of a binary file as CSV."""
     arrays = [*stored.values()] if isinstance(stored, dict) else [stored]
@@ -161,7 +117,8 @@ def _load(path: Path, most_bytes: int) -> Any:
         return stored
     content = content_of(path, most_bytes)
     if content.startswith(NPY):
-        return load_npy(content, path)
+        with encodings.reading(path):
+            return np.load(io.BytesIO(content), allow_pickle=False)
     if not content.startswith(tuple(table_formats.FORMATS)):
         return text_of(content, path)[0]
     frame = table_formats.read_cells(path, {}, Asked()).frame

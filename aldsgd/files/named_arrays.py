@@ -5,7 +5,6 @@ weights never use, so arrays form a sequence only if their names say so.
 """
 
 import re
-from collections import defaultdict
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
@@ -23,10 +22,8 @@ _NUMBER_WORDS = {"even": "0", "odd": "1", "first": "0", "second": "1", "third": 
 _SUM_TOLERANCE = 0.05
 
 
-def choose_matrices(
-    arrays: Mapping[Any, Any], shown: str | None, key: str | None = None
-) -> tuple[Any, tuple[str, ...]]:
-    """Return the matrix or the sequence that a file holds, and a sentence if there was a choice.
+def choose_matrices(arrays: Mapping[Any, Any], shown: str | None, key: str | None = None) -> Any:
+    """Return the matrix or the sequence that a file holds.
 
     Args:
         arrays: The contents of the file, by name.
@@ -40,25 +37,27 @@ def choose_matrices(
     if key is not None:
         if key not in by_name:
             raise ConfigError(f"{shown} has no array {plain(key)}; it has {_listed(list(by_name))}")
-        return by_name[key], ()
+        return by_name[key]
     matrices = {name: array for name, value in by_name.items() if (array := _as_matrices(value)) is not None}
+    place, how = shown or "the dictionary", f" as {shown}:NAME" if shown else ""
     # The rows and columns of a DataFrame have labels, and may be in different orders.
     if not matrices or by_name.keys() >= {"columns", "data"}:
-        raise ConfigError(f"{shown or 'the dictionary'} has no square matrix of numbers: save a list of rows, or CSV")
-    candidates = _group_steps(matrices)
-    chosen = candidates[0] if len(candidates) == 1 else _only_mixing_matrix(candidates, matrices, shown)
-    if len(chosen) > 1:  # a step that is not a valid matrix must cause an error, instead of being left out
-        chosen = _numbered(by_name)[_step_number(chosen[0])[0]]
-    if len(by_name) > len(chosen) and all(_is_graph(matrices[name]) for name in chosen if name in matrices):
+        raise ConfigError(f"{place} has no square matrix of numbers: save a list of rows, or CSV")
+    steps = {name: _step_number(name) for name in by_name}
+    series = {steps[name][0] for name in matrices}
+    if len(series) > 1:
         raise ConfigError(
-            f"in {shown or 'the dictionary'}, {_listed(chosen)} looks like an adjacency matrix, and no other entry is "
-            "a square matrix of numbers: save the weights as one"
+            f"{place} holds the arrays {_listed(list(matrices))}, and their names do not say that they are steps: "
+            f"give one of them{how}, or list several to use them in turn"
         )
-    values = [matrices.get(name, by_name[name]) for name in chosen]
-    others = [name for name in matrices if name not in chosen]
-    note = f"The weights are {_listed(chosen)}, and not {_listed(others)}."
-    note += f" {shown}:NAME chooses another array." if shown else ""
-    return values[0] if len(values) == 1 else values, (note,) if others else ()
+    # numpy.savez(file, adjacency, weights) numbers its arrays too.
+    if len(by_name) > 1 and (graphs := [name for name, array in matrices.items() if _is_graph(array)]):
+        raise ConfigError(f"in {place}, {_listed(graphs)} looks like an adjacency matrix: give only the weights{how}")
+    if len(matrices) == 1:
+        return matrices.popitem()[1]
+    # A step that is not a valid matrix must cause an error, instead of being left out.
+    names = sorted((name for name in by_name if steps[name][0] in series), key=lambda name: (steps[name], name))
+    return [matrices.get(name, by_name[name]) for name in names]
 
 
 def _listed(names: list[str]) -> str:
@@ -74,54 +73,16 @@ def _as_matrices(value: Any) -> np.ndarray | None:
     return None
 
 
-def _step_number(name: str) -> tuple[str, int | None]:
-    """Split a name such as "W_3" into the name of its series and its step. The step is None if it names none."""
+def _step_number(name: str) -> tuple[str, int]:
+    """Split a name such as "W_3" into its series, "w #", and its step. Any other name is a series of its own."""
     words = [_NUMBER_WORDS.get(word, word) for word in re.findall(r"[^\W\d_]+|[0-9]+", name.lower())]
     if words and words[-1].isdecimal() and len(words[-1]) < 10 and (len(words) == 1 or words[-2] in _STEP_WORDS):
-        return " ".join(words[:-1]), int(words[-1])
-    return name, None
-
-
-def _numbered(arrays: Mapping[str, Any]) -> dict[str, list[str]]:
-    """Return the names of each series in the order of their steps."""
-    series = defaultdict(list)
-    for name in arrays:
-        stem, step = _step_number(name)
-        if step is not None:
-            series[stem].append((step, name))
-    return {stem: [name for _, name in sorted(steps)] for stem, steps in series.items()}
-
-
-def _group_steps(matrices: Mapping[str, np.ndarray]) -> list[list[str]]:
-    """Return the names of each sequence in the file. An array that belongs to none is a sequence by itself."""
-    sequences = []
-    for names in _numbered(matrices).values():
-        # numpy.savez(file, adjacency, weights) numbers its arrays too.
-        has_graph = any(_is_graph(matrices[name]) for name in names)
-        if not (has_graph and any(_is_mixing(matrices[name]) for name in names)):
-            sequences.append(names)
-    in_sequence = {name for names in sequences for name in names}
-    return sequences + [[name] for name in matrices if name not in in_sequence]
-
-
-def _is_mixing(array: np.ndarray) -> bool:
-    return any(np.allclose(array.sum(axis), 1, rtol=0, atol=_SUM_TOLERANCE) for axis in (-1, -2))
+        return " ".join([*words[:-1], "#"]), int(words[-1])
+    return name, 0
 
 
 def _is_graph(array: np.ndarray) -> bool:
     """Return whether this is an adjacency matrix or a Laplacian, and not a mixing matrix with wrong weights."""
     is_whole = array.dtype.kind != "f" or np.array_equal(array, array.round())
-    return bool(array.any()) and not _is_mixing(array) and (is_whole or np.allclose(array.sum(axis=-1), 0))
-
-
-def _only_mixing_matrix(
-    candidates: list[list[str]], matrices: Mapping[str, np.ndarray], shown: str | None
-) -> list[str]:
-    weights = [names for names in candidates if not all(_is_graph(matrices[name]) for name in names)]
-    if len(weights) == 1 and all(_is_mixing(matrices[name]) for name in weights[0]):
-        return weights[0]
-    how = f" as {shown}:NAME" if shown else ""
-    raise ConfigError(
-        f"{shown or 'the dictionary'} holds the arrays {_listed(list(matrices))}, and their names do not say that they "
-        f"are steps: give one of them{how}, or list several to use them in turn"
-    )
+    is_mixing = any(np.allclose(array.sum(axis), 1, rtol=0, atol=_SUM_TOLERANCE) for axis in (-1, -2))
+    return bool(array.any()) and not is_mixing and (is_whole or np.allclose(array.sum(axis=-1), 0))

@@ -1,13 +1,11 @@
 """Load the arrays in a binary file of NumPy, SciPy or torch. No code in such a file is executed."""
 
-import io
 import math
 import zipfile
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import numpy as np
-from numpy.lib import format as npy_format
 
 from aldsgd.files.encodings import reading
 from aldsgd.support.errors import ConfigError
@@ -64,21 +62,6 @@ def _converted(value: Any) -> Any:
     return (dense.double() if dense.is_floating_point() else dense).numpy()
 
 
-def load_npy(content: bytes, path: Path) -> np.ndarray:
-    with reading(path):
-        _check_declared_size(io.BytesIO(content), path)
-        return np.load(io.BytesIO(content), allow_pickle=False)
-
-
-def _check_declared_size(file: IO[bytes], path: Path) -> None:
-    """Check the header of an .npy file, because NumPy allocates what it declares before it reads the data."""
-    is_version_1 = npy_format.read_magic(file) == (1, 0)
-    read_header = npy_format.read_array_header_1_0 if is_version_1 else npy_format.read_array_header_2_0
-    shape, _, dtype = read_header(file)
-    if math.prod(shape) * max(dtype.itemsize // 16, 1) > MOST_ENTRIES:
-        raise ConfigError(f"{path} holds an array of shape {shape}, which is too large: the limit is {_ENTRIES}")
-
-
 def load_archive(path: Path, most_bytes: int) -> Any:
     """Return the array, the list of arrays or the named arrays of an .npz or .pt file, and None for other files."""
     path = user_path(path)
@@ -99,9 +82,6 @@ def _load_zipped(path: Path, most_bytes: int) -> Any:
             return None
         if sum(member.file_size for member in archive.infolist()) > most_bytes:
             raise ConfigError(f"{path} is too large: up to {most_bytes // 2**20} MB are supported")
-        for name in [] if of_torch else names:
-            with archive.open(name) as member:
-                _check_declared_size(member, path)
     if of_torch:
         import torch
 

@@ -33,14 +33,10 @@ class Look(NamedTuple):
 
 
 class Variant(NamedTuple):
-    """A method as comparisons name it: the fields of a run that make it, and its look (None: one of its own).
-
-    standard: whether it is among those that every comparison of all methods trains.
-    """
+    """A method as comparisons name it: the fields of a run that make it, and its look (None: one of its own)."""
 
     changes: Mapping[str, Any]
     look: Look | None
-    standard: bool = True
 
 
 def option(
@@ -334,7 +330,7 @@ class Method:
     options: an ``Options`` class. look: None for a colour of its own. variants: label -> Variant, where comparisons
     name more than one. graph: whether it uses the communication graph. core: whether AL-DSGD can wrap it.
     inner: whether local steps and the like can (whatever is a core, too). asynchronous: whether it runs in virtual
-    time only. place: methods are listed in ascending order of it. standard: as of ``Variant``.
+    time only. place: methods are listed in ascending order of it.
     """
 
     name: str
@@ -348,7 +344,6 @@ class Method:
     inner: bool = False
     asynchronous: bool = False
     place: int = 100
-    standard: bool = True
     #: The options that a fair comparison searches by default.
     ranges: Mapping[str, Range] = field(default_factory=dict)
     #: The options that a user's class passes on in ``**others``, each with the name of its argument.
@@ -409,6 +404,4 @@ class Method:
 
     def named(self) -> dict[str, Variant]:
         """Its variants, or the one that is the method itself."""
-        return dict(self.variants) or {
-            self.label: Variant({"method": self.name}, self.look, self.standard and self.look is not None)
-        }
+        return dict(self.variants) or {self.label: Variant({"method": self.name}, self.look)}

@@ -7,7 +7,7 @@ never imported.
 
 import math
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
@@ -212,21 +212,17 @@ class SynchronousClock:
 
     Args:
         n: workers. centres: rows without data. times: when gradients end, and which messages are lost. meter: knows
-            what travels, and what judging takes. link: between workers, or one of each row's own, where a message takes
-            as long as over the slower of its two ends.
+            what travels, and what judging takes. link: between any two workers.
     """
 
-    def __init__(self, n: int, centres: int, times: ComputeTimes, meter, link: Link | Sequence[Link]):
-        self.n, self.times, self.meter = n, times, meter
-        self.links = (link,) * (n + centres) if isinstance(link, Link) else tuple(link)
+    def __init__(self, n: int, centres: int, times: ComputeTimes, meter, link: Link):
+        self.n, self.times, self.meter, self.link = n, times, meter, link
         self.now = Moment([0.0] * (n + centres), [0] * n, 0.0, [0] * (n + centres), 0)
         self._costs = lru_cache(4096)(self._bill)  # a schedule may never repeat
 
-    def _bill(self, step: Step) -> list[tuple[int, list[float]]]:
-        """Of all that a step sends, in order: bytes, and the units that it takes over the link of each worker."""
-        unit, bills = self.times.unit, {link: costs(step, self.meter.row, self.n, link) for link in self.links}
-        every = zip(*(bills[link] for link in self.links), strict=True)
-        return [(each[0][1], [seconds / unit for *_, seconds in each]) for each in every]
+    def _bill(self, step: Step) -> list[tuple[int, float]]:
+        """Of all that a step sends, in order: bytes, and the units that it takes."""
+        return [(sent, time / self.times.unit) for _, sent, time in costs(step, self.meter.row, self.n, self.link)]
 
     def after(self, step: Step) -> Moment:
         """Where the workers are after a step."""
@@ -249,7 +245,7 @@ class SynchronousClock:
             self._exchange(found, exchange, billed)
         return found
 
-    def _exchange(self, found: Moment, exchange, billed: tuple[int, list[float]]) -> None:
+    def _exchange(self, found: Moment, exchange, billed: tuple[int, float]) -> None:
         links, (sent, units) = exchange.links, billed
         if isinstance(links, AllReduce):
             hops = 2 if isinstance(links, ServerReduce) else 2 * (links.n - 1)
@@ -264,11 +260,11 @@ class SynchronousClock:
         for arcs in active:
             before = list(found.ready)
             for a, b in arcs:
-                arrived = before[a] + self._tries(found, a, message) * max(units[a], units[b]) / len(active)
+                arrived = before[a] + self._tries(found, a, message) * units / len(active)
                 found.ready[b] = max(found.ready[b], arrived)
                 found.ready[a] = max(found.ready[a], arrived)
 
-    def _together(self, found: Moment, groups, sent: int, units: list[float], hops: int) -> None:
+    def _together(self, found: Moment, groups, sent: int, units: float, hops: int) -> None:
         """A collective in each group: everyone of it waits for the last, and for each of the hops."""
         groups = [group for group in groups if len(group) > 1 and hops]
         message = sent / max(1, hops * sum(map(len, groups)))
@@ -276,7 +272,7 @@ class SynchronousClock:
             rounds = hops
             if self.times.message_loss:
                 rounds = sum(max(self._tries(found, worker, message) for worker in group) for _ in range(hops))
-            last = max(found.ready[worker] for worker in group) + max(units[i] for i in group) * rounds / hops
+            last = max(found.ready[worker] for worker in group) + units * rounds / hops
             for worker in group:
                 found.ready[worker] = last
 

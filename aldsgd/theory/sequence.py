@@ -112,8 +112,7 @@ def _choose_from_mapping(arrays: Mapping[Any, Any]) -> MixingSequence:
     from aldsgd.files.named_arrays import choose_matrices
 
     converted = dict(zip(arrays, to_numpy(list(arrays.values())), strict=True))
-    values, notes = choose_matrices(converted, None)
-    return MixingSequence(_stack(values, "W"), notes=notes)
+    return MixingSequence(_stack(choose_matrices(converted, None), "W"))
 
 
 def _first_period(sequence: MixingSequence, period: int) -> MixingSequence:
@@ -172,8 +171,7 @@ def _read_file(text: str) -> MixingSequence:
     from aldsgd.files.graph_file import read_weights  # which imports networkx and pandas
 
     path, key = split_array_name(text)
-    notes: list[str] = []
-    values, names = read_weights(path, key, notes.append)
+    values, names = read_weights(path, key)
     values = to_numpy(values)
     with suppress(ValueError, TypeError):  # _stack names what is wrong with the numbers
         values = np.asarray(values)
@@ -187,7 +185,7 @@ def _read_file(text: str) -> MixingSequence:
     if names and not len(names) == len(set(names)) == matrices.shape[1]:
         workers = matrices.shape[1]
         raise ConfigError(f"{plain(path)} has {workers} workers, but {amount(len(set(names)), 'different label')}")
-    return MixingSequence(matrices, names, tuple(notes))
+    return MixingSequence(matrices, names)
 
 
 def order_by_name(names: Sequence[str], wanted: Sequence[str]) -> list[int] | None:

@@ -521,9 +521,7 @@ class Trainer:
         algorithm, settings, stepper, model = self.algorithm, self.settings, self.stepper, self.workers.modules[0]
 
         def check(snapshot: "Snapshot") -> None:
-            restoring.check_progress(
-                snapshot, algorithm, settings, self.steps, stepper.meter.state(), stepper.progress()
-            )
+            restoring.check_progress(snapshot, algorithm, settings, stepper.meter.state(), stepper.progress())
             restoring.check_tensors(snapshot, stepper.tensors_at(snapshot.state), algorithm.n, self.local)
 
         def compare(old: dict, form: int) -> "Compared":

@@ -111,4 +111,4 @@ def constants(near) -> tuple[float, float]:
     return 1 / (2 * math.sqrt(c1 * c2)), math.sqrt(c1 / c2) / 2
 
 
-METHOD = Method.of("acid", "A2CiD2", A2CiD2, look=Look("#882255", "P", ":"), standard=False, place=215)
+METHOD = Method.of("acid", "A2CiD2", A2CiD2, look=Look("#882255", "P", ":"), place=215)

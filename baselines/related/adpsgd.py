@@ -67,4 +67,4 @@ class ADPSGD(Asynchronous):
         return {"neighbours": self.near}
 
 
-METHOD = Method.of("adpsgd", "AD-PSGD", ADPSGD, look=Look("#332288", "s", ":"), standard=False, place=210)
+METHOD = Method.of("adpsgd", "AD-PSGD", ADPSGD, look=Look("#332288", "s", ":"), place=210)

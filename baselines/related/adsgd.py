@@ -72,4 +72,4 @@ class OnPositive(OnCore):
         return {"weights": "metropolis"}
 
 
-METHOD = Method.of("adsgd", "ADSGD", ADSGD, OnPositive, look=Look("#009E73", "o", ":"), standard=False, place=200)
+METHOD = Method.of("adsgd", "ADSGD", ADSGD, OnPositive, look=Look("#009E73", "o", ":"), place=200)

@@ -81,7 +81,7 @@ class Following(OnCore):
 
 
 def _variant(look: Look, **changes) -> Variant:
-    return Variant({"method": "async_aldsgd", **changes}, look, standard=False)
+    return Variant({"method": "async_aldsgd", **changes}, look)
 
 
 METHOD = Method.of(

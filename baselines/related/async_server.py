@@ -40,6 +40,4 @@ class AsynchronousServer(Asynchronous):
         return (self.n,)
 
 
-METHOD = Method.of(
-    "async_server", "asynchronous server", AsynchronousServer, look=Look("#A50F15", "p", ":"), standard=False, place=220
-)
+METHOD = Method.of("async_server", "asynchronous server", AsynchronousServer, look=Look("#A50F15", "p", ":"), place=220)

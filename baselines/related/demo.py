@@ -61,4 +61,4 @@ class DeMo(Algorithm):
         state.x.sub_(eta * self.codec.idct(q / sent.clamp(min=1 / self.n)).sign_())
 
 
-METHOD = Method.of("demo", "DeMo", DeMo, look=Look("#C51B8A", (7, 1, 0), "-.", 6), standard=False, place=169)
+METHOD = Method.of("demo", "DeMo", DeMo, look=Look("#C51B8A", (7, 1, 0), "-.", 6), place=169)

@@ -90,7 +90,7 @@ METHOD = Method.of(
     core=True,
     place=140,
     variants={
-        "DSGD-AC": Variant({"method": "dsgd_ac", "weights": "equal"}, None, standard=False),
-        "DSGD-AC, Metropolis": Variant({"method": "dsgd_ac", "weights": "metropolis"}, None, standard=False),
+        "DSGD-AC": Variant({"method": "dsgd_ac", "weights": "equal"}, None),
+        "DSGD-AC, Metropolis": Variant({"method": "dsgd_ac", "weights": "metropolis"}, None),
     },
 )

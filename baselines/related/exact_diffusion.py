@@ -61,7 +61,7 @@ METHOD = Method.of(
     {"beta": 0.9},
     place=125,
     variants={
-        "exact diffusion": Variant({"method": "edm", "beta": 0.0}, None, standard=False),
-        "exact diffusion with momentum": Variant({"method": "edm"}, None, standard=False),
+        "exact diffusion": Variant({"method": "edm", "beta": 0.0}, None),
+        "exact diffusion with momentum": Variant({"method": "edm"}, None),
     },
 )

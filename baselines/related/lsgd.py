@@ -146,8 +146,8 @@ METHOD = Method.of(
     LSGD,
     Speeds,
     variants={
-        "LSGD": Variant({"method": "lsgd"}, None, standard=False),
-        "LSGD, 2 groups of 4": Variant({"method": "lsgd", "groups": 2}, Look("#9E9AC8", (4, 0, 0), "-.", 5), False),
-        "LSGD, 4 groups of 2": Variant({"method": "lsgd", "groups": 4}, Look("#54278F", (3, 0, 60), "-.", 5), False),
+        "LSGD": Variant({"method": "lsgd"}, None),
+        "LSGD, 2 groups of 4": Variant({"method": "lsgd", "groups": 2}, Look("#9E9AC8", (4, 0, 0), "-.", 5)),
+        "LSGD, 4 groups of 2": Variant({"method": "lsgd", "groups": 4}, Look("#54278F", (3, 0, 60), "-.", 5)),
     },
 )

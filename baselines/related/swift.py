@@ -27,4 +27,4 @@ class SWIFT(ADSGD):
         net.compute(i)
 
 
-METHOD = Method.of("swift", "SWIFT", SWIFT, OnPositive, look=Look("#66A61E", "v", ":"), standard=False, place=205)
+METHOD = Method.of("swift", "SWIFT", SWIFT, OnPositive, look=Look("#66A61E", "v", ":"), place=205)

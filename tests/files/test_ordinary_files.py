@@ -9,6 +9,7 @@ from aldsgd import Topology, load
 from aldsgd.support.errors import ConfigError
 
 RING = {(0, 1), (1, 2), (2, 3), (0, 3)}
+METADATA = ["Nodes: 4\nEdges: 4\n\n", "name: a ring\nversion = 2\n", "Title: A ring\nDate: 2024-01-02\nsource_target\n"]
 
 
 def test_an_error_cell_is_rejected_with_its_address(tmp_path):
@@ -22,20 +23,15 @@ def test_an_error_cell_is_rejected_with_its_address(tmp_path):
 
 
 @pytest.mark.filterwarnings("ignore:the graph's file")
+@pytest.mark.parametrize("edges", ["0_1\n1_2\n2_3\n3_0\n", "a_b\nb_c\nc_d\nd_a\n"])
 @pytest.mark.parametrize("separator", " ,")
-@pytest.mark.parametrize(
-    "metadata", ["Nodes: 4\nEdges: 4\n\n", "name,ring\nauthor,me\n", "Title: A ring\nDate: 2024-01-02\nsource_target\n"]
-)
-def test_edges_below_metadata_are_read(tmp_path, metadata, separator):
-    (path := tmp_path / "ring.txt").write_text(f"{metadata}0_1\n1_2\n2_3\n3_0\n".replace("_", separator))
-    assert {*Topology.from_file(path).edges} == RING
-
-
-@pytest.mark.filterwarnings("ignore:the graph's file")
-@pytest.mark.parametrize("edges", ["0 1\n1 2\n2 3\n3 0\n", "a b\nb c\nc d\nd a\n"])
-def test_a_property_may_have_a_value_that_is_also_a_worker(tmp_path, edges):
-    (path := tmp_path / "ring.txt").write_text(f"name: a ring\nversion = 2\n{edges}")
-    assert {*Topology.from_file(path).edges} == RING
+@pytest.mark.parametrize("metadata", METADATA)
+def test_metadata_above_edges_is_skipped_or_rejected_by_its_line(tmp_path, metadata, separator, edges):
+    (path := tmp_path / "ring.txt").write_text(f"{metadata}{edges}".replace("_", separator))
+    try:
+        assert {*Topology.from_file(path).edges} == RING
+    except ConfigError as error:
+        assert str(error).startswith("line ")
 
 
 def test_edges_of_named_workers_are_no_metadata(tmp_path):

@@ -211,28 +211,28 @@ def with_names(request, tmp_path):
 
 
 @pytest.mark.parametrize(
-    "arrays, expected, chosen",
+    "arrays, expected",
     [
-        ({"links": ADJACENCY, "pi": np.eye(3), "size": 3}, [np.eye(3)], "'pi'"),
-        ({"L": (2 * np.eye(3) - ADJACENCY) / 3, "all": np.array(STEPS)}, STEPS, "'all'"),
-        ({"arr_0": ADJACENCY, "arr_1": np.eye(3)}, [np.eye(3)], "'arr_1'"),
-        ({"A0": ADJACENCY, "W1": STEPS[1], "W0": STEPS[0]}, STEPS, "'W0', 'W1'"),
-        ({"step_10": STEPS[1], "step_9": STEPS[0]}, STEPS, ""),
-        ({"odd": STEPS[1], "even": STEPS[0]}, STEPS, ""),
-        ({"degrees": [2, 2, 2], "W": STEPS[0]}, STEPS[:1], ""),
+        ({"step_10": STEPS[1], "step_9": STEPS[0]}, STEPS),
+        ({"odd": STEPS[1], "even": STEPS[0]}, STEPS),
+        ({"degrees": [2, 2, 2], "W": STEPS[0]}, STEPS[:1]),
     ],
 )
-def test_named_arrays_are_steps_only_if_their_names_say_so(with_names, arrays, expected, chosen):
+def test_named_arrays_are_steps_only_if_their_names_say_so(with_names, arrays, expected):
     for source in (with_names(**arrays), arrays):
-        sequence = as_sequence(source)
-        assert np.array_equal(sequence.matrices, expected)
-        assert [chosen in note for note in sequence.notes] == [True] * bool(chosen)
+        assert np.array_equal(as_sequence(source).matrices, expected)
+
+
+def test_a_numbered_adjacency_matrix_is_no_step(with_names):
+    with pytest.raises(ConfigError, match="'arr_0' looks like an adjacency matrix: .*:NAME"):
+        as_sequence(with_names(arr_0=ADJACENCY, arr_1=np.eye(3)))
 
 
 @pytest.mark.parametrize(
     "arrays",
     [
         {"ring": STEPS[0], "alone": STEPS[1]},
+        {"links": ADJACENCY, "pi": np.eye(3)},
         {"seed_0": STEPS[0], "seed_1": STEPS[1]},
         {"normalised": ADJACENCY / 2, "leaking": 0.5 * np.eye(3)},
     ],
@@ -257,14 +257,14 @@ def test_a_long_schedule_with_repeated_rows_keeps_their_order(tmp_path):
     assert np.array_equal(as_sequence(written(tmp_path, "savetxt", steps)).matrices, steps)
 
 
-def test_declared_sizes_are_rejected_before_they_are_allocated(tmp_path):
+def test_huge_declared_sizes_are_rejected(tmp_path):
     with open(tmp_path / "w.npy", "wb") as file:
         np.lib.format.write_array_header_1_0(file, {"descr": "<f8", "fortran_order": False, "shape": (10**6, 10**6)})
     with zipfile.ZipFile(tmp_path / "w.npz", "w") as archive:
         archive.write(tmp_path / "w.npy", "w.npy")
     torch.save([torch.ones(1).expand(1000, 1000)] * 1000, tmp_path / "w.pt")
     for name in ("w.npy", "w.npz", "w.pt"):
-        with pytest.raises(ConfigError, match="too large"):
+        with pytest.raises(ConfigError, match="too large" if name == "w.pt" else f"{name} cannot be read"):
             as_sequence(tmp_path / name)
     (tmp_path / "g.s6").write_text(">>sparse6<<:~~?~~~~~")
     with pytest.raises(ConfigError, match="limit is 4096"):

@@ -219,7 +219,7 @@ def test_the_figure_has_the_groups_side_by_side_and_each_kind_of_edge(files, tmp
 
 def test_one_file_gives_the_weights_and_the_graph_and_one_way_edges_are_named(tmp_path, capsys):
     np.savez(tmp_path / "both.npz", links=np.ones((4, 4)) - np.eye(4), weights=one_peer(4, 1))
-    main(arguments=["--matrix", f"{tmp_path}/both.npz", "--graph", f"{tmp_path}/both.npz:links"])
+    main(arguments=["--matrix", f"{tmp_path}/both.npz:weights", "--graph", f"{tmp_path}/both.npz:links"])
     edges, direction = capsys.readouterr().out.splitlines()[2:4]
     assert edges.endswith("2 of 6 unused: 0-2, 1-3") and direction.endswith("4 edges")
 

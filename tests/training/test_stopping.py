@@ -225,18 +225,3 @@ def test_a_long_run_writes_checkpoints_by_the_clock_and_trains_on_unchanged(tmp_
     assert sorted(os.listdir(tmp_path)) == ["epoch-000000-step-000003", "epoch-000001-step-000002"]
     resumed, crash_at = make(), None
     assert outcome(resumed, resumed.run(checkpoints=tmp_path, on_step=tick)) == expected
-
-
-@pytest.mark.parametrize("damage", [{"position": 4}, {"position": 0}, {"sums": []}, {"train_loss": [1.0]}, {"x": 1}])
-def test_an_impossible_unfinished_epoch_is_skipped_with_a_warning(tmp_path, monkeypatch, damage):
-    save = Checkpoints.save
-
-    def damaged(self, epoch, state, workers):
-        save(self, epoch, state | {"mid_epoch": state["mid_epoch"] | damage}, workers)
-
-    with monkeypatch.context() as patch, pytest.raises(Stopped):
-        patch.setattr(Checkpoints, "save", damaged)
-        make().run(checkpoints=tmp_path, on_step=lambda t, losses: signal.raise_signal(signal.SIGTERM))
-    trainer = make()
-    with pytest.warns(UserWarning, match="is skipped"):
-        assert trainer.resume(Checkpoints(tmp_path)) == (0, []) and trainer.unfinished is None

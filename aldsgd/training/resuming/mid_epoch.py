@@ -14,7 +14,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.training.gradients import SUMS, Passes
+from aldsgd.training.gradients import Passes
 
 
 class Abandoned(BaseException):
@@ -50,18 +50,6 @@ class MidEpoch:
             unsound=[count for part in parts for count in part[1]],
             generators=[part[2] for part in parts],
         )
-
-    def check(self, workers: int) -> None:
-        """Raise ValueError, KeyError or TypeError unless this can belong to a run of so many workers."""
-        if self.train_loss is None:
-            numbers = [sums[name] for sums in self.sums for name in SUMS]
-            complete = len(self.sums) == len(self.unsound) == workers and bool(self.generators)
-        else:
-            numbers, complete = self.train_loss, len(self.train_loss) == workers
-        if not (complete and all(type(number) is float for number in numbers)):
-            raise ValueError("the losses of its unfinished epoch are missing")
-        if type(self.position) is not int or self.position < 1:
-            raise ValueError("its position in the epoch is not a number of steps")
 
     def restore(self, passes: Passes, network: LocalNetwork) -> None:
         """Restore this process's part of a state between two steps, just before the epoch continues."""

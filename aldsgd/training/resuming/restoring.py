@@ -10,15 +10,12 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.training.resuming.checkpoint import Snapshot, layout
-from aldsgd.training.resuming.mid_epoch import MidEpoch
 from aldsgd.training.resuming.migrations import came_later, split_optimizer_rows
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 
 
-def check_progress(
-    snapshot: Snapshot, algorithm: Algorithm, settings: Settings, steps: int, meters: dict, clocks: dict
-) -> None:
+def check_progress(snapshot: Snapshot, algorithm: Algorithm, settings: Settings, meters: dict, clocks: dict) -> None:
     """Raise ValueError, KeyError or TypeError unless a run with these meters and virtual clocks can have this progress.
 
     Raises ConfigError if it can, but the snapshot lacks values that the method needs to continue.
@@ -29,11 +26,7 @@ def check_progress(
             f"cannot resume from {snapshot.path}: the method keeps values outside its declared state, which "
             "checkpoints do not hold; declare them, and remove the checkpoint to start anew"
         )
-    if mid_epoch := state.get("mid_epoch"):
-        MidEpoch(**mid_epoch).check(algorithm.n)
-        if settings.clock is None and mid_epoch["position"] + (mid_epoch["train_loss"] is None) > steps:
-            raise ValueError(f"step {brief(mid_epoch['position'])} is not within an epoch of {steps} steps")
-    if type(epoch := state["epoch"]) is not int or not (0 if mid_epoch else 1) <= epoch < epochs:
+    if type(epoch := state["epoch"]) is not int or not (0 if state.get("mid_epoch") else 1) <= epoch < epochs:
         raise ValueError(f"epoch {brief(epoch)} is not between two of {epochs} epochs")
     tested = product(range(every, epoch + 1, every), [*range(algorithm.n + algorithm.centres), None])
     if [(row["epoch"], row["worker"]) for row in state["rows"]] != [*tested]:
