@@ -12,7 +12,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache
 from itertools import product
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import torch
@@ -82,6 +82,13 @@ class Data:
     origin: Origin | None = field(default=None, compare=False)
     identified: "Mapping[str, Identified] | None" = field(default=None, compare=False)
     worker_key: str | None = None
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if stored := getattr(self.origin, "orders", None):  # version 0.12 kept only the indices
+            sizes = len(self.train_targets), len(self.test_targets)
+            orders = (old if len(old) == size else np.arange(size) for old, size in zip(stored, sizes, strict=True))
+            self.origin = _in_order(self, *orders).origin
 
     def __repr__(self) -> str:
         from aldsgd.data.summary import summary

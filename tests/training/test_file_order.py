@@ -107,6 +107,14 @@ def test_new_labels_or_transformed_images_keep_the_recorded_order(shuffled):
         assert each.recorded_order().tolist() == data.recorded_order().tolist() != sorted(data.recorded_order())
 
 
+def test_a_pickle_of_version_0_12_keeps_the_recorded_order(shuffled):
+    data = shuffled[2]
+    old = replace(data, origin=replace(data.origin, recorded=None))
+    vars(old.origin)["orders"] = data.recorded_order(), data.recorded_order("test")
+    for part in ("train", "test"):
+        assert pickle.loads(pickle.dumps(old)).recorded_order(part).tolist() == data.recorded_order(part).tolist()
+
+
 def test_indices_name_the_samples_of_the_files(shuffled):
     files, _, data = shuffled
     for part, array in zip(("train_inputs", "train_targets", "test_inputs", "test_targets"), files, strict=True):
