@@ -205,10 +205,9 @@ class Run:
             diverged[-1] = True  # in virtual time, the logged step is the mean over the workers
         return diverged
 
-    def series(self, column: str, *, on_curve: bool = False) -> np.ndarray:
-        """Return a column of ``network``, or of ``curve``. Making a frame for each run would slow the tables down."""
-        values = self.cells[column][np.isnan(self.cells["worker"])]
-        return values[self.on_curve] if on_curve else values
+    def series(self, column: str) -> np.ndarray:
+        """Return a column of ``network``. Making a frame for each run would slow the tables down."""
+        return self.cells[column][np.isnan(self.cells["worker"])]
 
     def by_worker(self, column: str) -> np.ndarray:
         """Return a column of ``workers`` as an array (workers, evaluations)."""

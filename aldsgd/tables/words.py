@@ -88,12 +88,6 @@ def graph_name(graph: str) -> str:
     return f"graph {CONDITIONS.get(graph) or without_folder(graph)}"
 
 
-def graph_letters(config: Mapping) -> str:
-    """Return the graphs that a recorded run rotates through, such as "A, B"."""
-    count = config.get("graphs") or 1
-    return "none" if not config.get("graph") else ", ".join("ABC"[:count]) if count <= 3 else f"{count} graphs"
-
-
 def describe_split(records: Iterable[Mapping[str, Any]]) -> str:
     """Return how the samples of some runs are divided among the workers, such as "Dirichlet split (alpha 0.3)"."""
     names, alphas = dict[str, None](), set()
