@@ -8,7 +8,7 @@ pandas and seaborn, a NaN is never skipped: a diverged run makes every mean that
 import csv
 import math
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
@@ -35,18 +35,21 @@ COLUMNS = {
     **dict.fromkeys(("device", "engine", "look", "used_edges", "unused_edges", "changes", "change_note"), "str"),
     **dict.fromkeys(("position", "evaluations", "runs", "planned_runs", "missing_runs", "coverage"), "int64"),
 }
+#: The columns by which a log is named and checked. A figure would not notice the absence of ``look``.
+ESSENTIAL = [*RUN, "key", "epoch", "worker", "workers", "test_accuracy", "mean_accuracy", "diverged", "look"]
+ESSENTIAL += ["study", "position", "evaluations", "runs", "missing_runs"]
 #: The columns whose values differ between the workers of a run.
 _OF_WORKER = r"train_loss$|worker$|retrained_|(own_|fresh_)?test_(?!images)|state_|\w+_leader_weight$"
 _MEASURED = r"(mean_)?train_loss$|(own_|fresh_)?(test_(?!images)|worst_|mean_|best_|averaged_)|consensus_distance$"
 
 
-def read_log(path: str | Path) -> pd.DataFrame:
-    """Read a log. Raises ConfigError, which names the cause, if it has lost a column, some rows or its numbers."""
+def read_log(path: str | Path, needed: Collection[str] = COLUMNS) -> pd.DataFrame:
+    """Read a log. Raises ConfigError, which names the cause, if it has lost a needed column, rows or its numbers."""
     try:
         if len(pd.read_csv(path, nrows=0, encoding="utf-8-sig").columns) == 1:
             raise ValueError("its first line is not separated by commas, as when a spreadsheet uses semicolons or tabs")
         cells = pd.read_csv(path, dtype=str, keep_default_na=False, encoding="utf-8-sig")
-        return _complete_runs(_parse(cells), path)
+        return _complete_runs(_parse(cells, needed), path)
     except OSError as error:
         raise aldsgd.ConfigError(f"{path} cannot be read ({error.strerror})") from None
     except (ValueError, csv.Error) as error:
@@ -55,19 +58,19 @@ def read_log(path: str | Path) -> pd.DataFrame:
         raise aldsgd.ConfigError(f"{path} is not a complete log: {cause}; {advice}") from None
 
 
-def _parse(cells: pd.DataFrame) -> pd.DataFrame:
-    if missing := [name for name in COLUMNS if name not in cells]:
+def _parse(cells: pd.DataFrame, needed: Collection[str]) -> pd.DataFrame:
+    if missing := [name for name in needed if name not in cells]:
         raise ValueError(f"its first line lacks {', '.join(missing[:4])}" + " and other columns" * (len(missing) > 4))
-    log = cells.loc[cells[[*RUN, "epoch"]].ne("").any(axis=1), list(COLUMNS)]
-    for name, kind in COLUMNS.items():
-        codes, texts = pd.factorize(log[name])
+    log = cells.loc[cells[[*RUN, "epoch"]].ne("").any(axis=1)].filter(items=COLUMNS)
+    for name in log:
+        kind, (codes, texts) = COLUMNS[name], pd.factorize(log[name])
         try:
             log[name] = pd.array([_parse_cell(text, kind) for text in texts], dtype=kind).take(codes)
         except ValueError as error:
             raise ValueError(f"its column {name} has {error}, perhaps from a spreadsheet") from None
     if log.filter(like="_accuracy").max(axis=None) > 1:
         raise ValueError("it has an accuracy above 1")
-    if not log.lr_drops.drop_duplicates().str.fullmatch(r"(\d+x[\d.e+-]+ ?)*").all():
+    if "lr_drops" in log and not log.lr_drops.drop_duplicates().str.fullmatch(r"(\d+x[\d.e+-]+ ?)*").all():
         raise ValueError("its column lr_drops was reformatted, perhaps by a spreadsheet")
     return log.sort_values(["position", "epoch", "worker"], ignore_index=True)
 
@@ -90,7 +93,7 @@ def _complete_runs(log: pd.DataFrame, path: str | Path) -> pd.DataFrame:
     if log.duplicated([*RUN, "epoch", "worker"]).any():
         raise ValueError("it has a row twice")
     counts = log.groupby(RUN, sort=False).epoch.transform("size")
-    lacks_values = log[["test_accuracy", "mean_accuracy", "logical_bytes"]].isna().any(axis=1) & ~log.diverged
+    lacks_values = log.filter(["test_accuracy", "mean_accuracy", "logical_bytes"]).isna().any(axis=1) & ~log.diverged
     for row in log[(counts != log.evaluations * log.workers) | lacks_values].head(1).itertuples():
         raise ValueError(f"rows or values of {row.method}, seed {row.seed}, were deleted or changed")
     means = log.groupby([*RUN, "epoch"], sort=False).test_accuracy.transform("mean")
@@ -135,18 +138,21 @@ def curves(log: pd.DataFrame) -> pd.DataFrame:
 def over_workers(log: pd.DataFrame, metric: str = "accuracy", higher_is_better: bool = True) -> pd.DataFrame:
     """Return a row for each run and epoch, with the ``worst``, ``mean`` and ``best`` worker.
 
-    ``averaged`` is the metric of the averaged model, and ``worst_loss`` the highest training loss of any worker.
+    ``averaged`` is the metric of the averaged model, and ``worst_loss`` the highest training loss of any worker. Each
+    is left out if the user has deleted its column.
     """
     log, evaluation = _without_diverged_values(log), [*RUN, "key", "epoch"]
     workers = log.groupby(evaluation, sort=False, dropna=False)
     values, first = workers[f"test_{metric}"], workers.head(1).reset_index(drop=True)
     lowest, highest = values.min(skipna=False).to_numpy(), values.max(skipna=False).to_numpy()
+    optional = {"averaged": first[f"averaged_{metric}"]} if f"averaged_{metric}" in log else {}
+    if "train_loss" in log:
+        optional["worst_loss"] = workers.train_loss.max(skipna=False).to_numpy()
     return first.loc[:, ~first.columns.str.match(_OF_WORKER)].assign(
         worst=lowest if higher_is_better else highest,
         mean=first[f"mean_{metric}"],
         best=highest if higher_is_better else lowest,
-        averaged=first[f"averaged_{metric}"],
-        worst_loss=workers.train_loss.max(skipna=False).to_numpy(),
+        **optional,
     )
 
 

@@ -25,7 +25,6 @@ import pandas as pd
 
 from aldsgd.logs import (
     GAINS,
-    METHOD,
     RUN,
     curves,
     final_values,
@@ -36,8 +35,7 @@ from aldsgd.logs import (
 )
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import GAIN, Column
-from aldsgd.tables.setting import listed
-from aldsgd.tables.targets import describe_target
+from aldsgd.tables.targets import describe_lost_target, describe_target
 from experiments.cli.study_command import main
 from experiments.report.paper.answers import bytes_answer
 from experiments.report.paper.workers import OVER_BASE, method_lines, paper_table
@@ -71,14 +69,6 @@ def table(log: pd.DataFrame) -> Table:
         del columns[to_target]
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     return paper_table("Communication", log, method_lines(runs, columns), subject, *notes)
-
-
-def describe_lost_target(points: pd.DataFrame, target: float) -> str:
-    """Name the single runs that reach the target and then lose it. They have no interval that would show this noise."""
-    first, lasting = (first_at_target(points, target, stays=stays) for stays in (False, True))
-    is_single = first.groupby(METHOD)["seed"].transform("size") == 1
-    lost = first.loc[is_single & first["epoch"].notna() & (first["epoch"] != lasting["epoch"]), "method"].unique()
-    return f"The accuracy of {listed(lost)} falls below it again." if len(lost) else ""
 
 
 STUDY = Study(

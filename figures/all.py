@@ -177,7 +177,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
             refresh_logs(options.results)
         results = options.results or folder_for(options.only or [], paper=options.paper or options.page)
         with requested(options.figure_width, options.figure_style) as width:
-            out = output_folder(options.out or (_folder_of_page(results) if options.page else None), width)
+            out = output_folder(options.out or (_folder_of_page(results) if options.page else None))
             check_folder(out, out, "out")
             written = draw(results, out, width, options.only, paper=options.paper, page=options.page)
         if options.page:

@@ -1,17 +1,32 @@
 """Draw a study: with ``plot(log)`` of the module that it names, or else as the figure of its table."""
 
+import sys
 from functools import partial
 from importlib import import_module
 from pathlib import Path
+from typing import Any
 
 import pandas as pd
-import seaborn  # noqa: F401 - before a command forks, so that it is loaded only once
 
 from aldsgd.plots import style
 from aldsgd.plots.widths import PAGE_WIDTH
 from experiments.report.missing import require_log, warn_of_missing_runs
 from experiments.study.catalogue import folder_for, paper_studies, refresh_logs, study_named
 from experiments.study.definition import Study
+
+
+def _import_seaborn() -> None:
+    """Import seaborn without two optional packages that take half a second, for cumulative densities and widgets."""
+    hidden: dict[str, Any] = {name: None for name in ("scipy.stats", "ipywidgets") if name not in sys.modules}
+    sys.modules.update(hidden)
+    try:
+        import_module("seaborn")
+    finally:
+        for name in hidden:
+            del sys.modules[name]
+
+
+_import_seaborn()  # before a command forks, so that it is loaded only once
 
 
 def plot_function(study: Study) -> style.Plot:

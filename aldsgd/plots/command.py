@@ -2,16 +2,17 @@
 
 import sys
 import warnings
+from argparse import ArgumentError
 from collections.abc import Sequence
 from pathlib import Path
 from pkgutil import resolve_name
 
 import pandas as pd
 
-from aldsgd.logs import read_log
+from aldsgd.logs import COLUMNS, ESSENTIAL, read_log
 from aldsgd.plots import sheets, style, values
 from aldsgd.plots.options import output_folder, script_parser
-from aldsgd.support.errors import ConfigError, plain
+from aldsgd.support.errors import ConfigError, join_first, plain
 
 
 def keep_named(log: pd.DataFrame, column: str, names: Sequence[str] | None) -> pd.DataFrame:
@@ -23,7 +24,20 @@ def keep_named(log: pd.DataFrame, column: str, names: Sequence[str] | None) -> p
         if name.casefold() not in known:
             choices = ", ".join(f'"{plain(each)}"' for each in known.values())
             raise ConfigError(f'there is no {column} "{plain(name)}" to draw; choose from: {choices}')
-    return values.select(log, log[column].isin([known[name.casefold()] for name in names]))
+    places = log[column].map({known[name.casefold()]: place for place, name in enumerate(names)})
+    chosen = values.select(log, places.notna())
+    return chosen.assign(legend_place=places) if column == "method" else chosen
+
+
+def _draw(plot: style.Plot, log: pd.DataFrame, stem: Path, width: float) -> list[Path]:
+    """Draw a log. Raises ConfigError if the figure asks for a column that the user has deleted."""
+    try:
+        return style.draw(plot, log, stem, width)
+    except (KeyError, AttributeError, NameError) as error:
+        if not (deleted := [name for name in COLUMNS if name not in log]):
+            raise
+        named = [name for name in deleted if f"'{name}'" in str(error)] or deleted
+        raise ConfigError(f"the log lacks {join_first(named, 8)}, without which this figure cannot be drawn") from None
 
 
 def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None, *, find_log: str = "") -> int:
@@ -35,7 +49,7 @@ def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None, *,
     try:
         options = script_parser().parse_args(arguments)
         if options.log:
-            log = read_log(options.log)
+            log = read_log(options.log, ESSENTIAL)
             stem = f"{name}.{options.log.stem.removeprefix(f'{log.study.iloc[0]}.')}"
         elif find_log:
             log, stem = resolve_name(find_log)(name, options.results)
@@ -43,8 +57,8 @@ def main(plot: style.Plot, name: str, arguments: Sequence[str] | None = None, *,
             raise ConfigError("name the CSV log to draw")
         log = keep_named(keep_named(log, "comparison", options.comparison), "method", options.methods)
         with sheets.requested(options.figure_width, options.figure_style) as width:
-            written = style.draw(plot, log, output_folder(options.out, width) / stem, width)
-    except ConfigError as error:
+            written = _draw(plot, log, output_folder(options.out) / stem, width)
+    except (ConfigError, ArgumentError) as error:
         print(f"{Path(sys.argv[0]).stem}: {error}", file=sys.stderr)
         return 2
     print(*written, sep="\n")

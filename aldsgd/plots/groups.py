@@ -21,7 +21,7 @@ SUBJECT = (
 )
 
 
-def _plot_workers(axes: Axes, position: int, workers: pd.DataFrame, marked: list[int]) -> pd.Series:
+def _plot_workers(axes: Axes, position: int, workers: pd.DataFrame, marked: list[int], color: str) -> pd.Series:
     """Draw a method's workers from the smallest groups to the largest, and return the centre of each size."""
     means = workers.groupby(["group_size", "worker"])["value"].mean().reset_index()
     means["place"] = position + np.linspace(-0.39, 0.39, len(means))
@@ -29,7 +29,6 @@ def _plot_workers(axes: Axes, position: int, workers: pd.DataFrame, marked: list
     bars = {"errorbar": seeds.interval, "err_style": "bars", "err_kws": {"elinewidth": 0.6}}
     dots = {"marker": "o", "markersize": 4.5 if narrow() else 10, "linestyle": "none", "zorder": 2.5}
     for is_marked, data in workers.assign(place=places).groupby(workers["worker"].isin(marked)):
-        color = palette.color(position, OTHERS["color"])
         look = MARKED if is_marked else OTHERS | {"color": color, "markeredgecolor": color}
         sns.lineplot(data, x="place", y="value", **look, **dots, **bars, ax=axes)
     for dot in () if narrow() else means.dropna().itertuples():
@@ -58,7 +57,8 @@ def plot_by_group(log: pd.DataFrame) -> Figure:
     for position, run in enumerate(runs.itertuples()):
         own = workers[workers["method"] == run.method]
         marked = list(own.loc[own["group_size"] < own["group_size"].max(), "worker"])
-        centres.append(_plot_workers(accuracies, position, own, marked))
+        color = palette.color(list(palette.looks(log)).index(run.method), OTHERS["color"])
+        centres.append(_plot_workers(accuracies, position, own, marked, color))
         graph, used = figure.add_subplot(grid[0, position], aspect="equal"), values.parse_edges(run.used_edges)
         draw_graph(graph, used, [edge for edge in values.parse_edges(run.unused_edges) if edge not in used], marked)
         graph.set_title(_name_column(run.method, run.graphs), loc="center")

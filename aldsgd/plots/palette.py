@@ -64,8 +64,10 @@ def _distinct(method: str, taken: Iterable[Look]) -> Look:
 
 
 def looks(log: pd.DataFrame, column: str = "method") -> dict[str, Look]:
-    """Return a distinct look for each value of a column, in the order of their first rows."""
+    """Return a distinct look for each value of a column, in the order of --methods or else of their first rows."""
     first = log.drop_duplicates(column)
+    if "legend_place" in first:
+        first = first.sort_values("legend_place", kind="stable")
     names = list(first[column])
     declared = dict(zip(names, first.get("look", [""] * len(names)), strict=True))
     chosen: dict[str, Look] = {}

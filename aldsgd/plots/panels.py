@@ -1,6 +1,6 @@
 """The panels and the caption that the figures of the paper's experiments share."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from textwrap import fill
 from typing import Any
@@ -13,6 +13,7 @@ from matplotlib.lines import Line2D
 
 from aldsgd import logs
 from aldsgd.plots import sheets, style
+from aldsgd.plots.palette import Look
 from aldsgd.plots.values import group_sizes, whole
 from aldsgd.tables.setting import describe_comparisons, describe_setting, level_name, listed, span
 
@@ -86,6 +87,13 @@ def thin_markers(axes: Axes, count: int = 5) -> None:
     for index, line in enumerate(axes.lines):
         spacing = max(1, len(line.get_xydata()) // count)
         line.set(markevery=(index % spacing, spacing), markersize=3.2 if sheets.narrow() else 4.5, markeredgewidth=0.4)
+
+
+def draw_bands(axes: Axes, means: pd.DataFrame, x: str, looks: Mapping[str, Look]) -> None:
+    """Shade the intervals of ``logs.over_seeds``. seaborn would take a millisecond to average each point."""
+    for method, own in means.dropna(subset="half_width").sort_values(x).groupby("method"):
+        low, high = own["mean"] - own["half_width"], own["mean"] + own["half_width"]
+        axes.fill_between(own[x], low, high, color=looks[method].color, alpha=0.13, linewidth=0)
 
 
 def mark_drops(panels: Iterable[Axes], epochs: Sequence[int]) -> list[Line2D]:

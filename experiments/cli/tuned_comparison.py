@@ -48,7 +48,7 @@ def compare_methods(session: Session, options: Namespace) -> None:
         methods = [method for own in by_problem for method in own]
         configs = {each.key: method.config for each, method in zip(search.contenders, methods, strict=True)}
         if not options.lists_only:
-            check_folder(output_folder(folder, width), folder, "out")
+            check_folder(output_folder(folder), folder, "out")
         trials = _plan(search.jobs(), configs, how, search.validation)
         _print_plan(search, configs, trials, how, lists_only=bool(options.lists_only))
         if options.lists_only:

@@ -21,7 +21,6 @@ Put NAME@ before a selection to label it. Selections without a folder are all lo
 from pathlib import Path
 
 from aldsgd.plots.options import add_style_options, output_folder
-from aldsgd.plots.widths import PAGE_WIDTH
 from aldsgd.records.store import check_folder
 from aldsgd.support.choices import AXES, FORMATS
 from experiments.running.command import Session, command
@@ -70,7 +69,7 @@ def main(session: Session) -> None:
     from experiments.cli.comparing import find_log, show  # with matplotlib only now, so that --help is quick
 
     if options.out is not None:
-        check_folder(output_folder(options.out, PAGE_WIDTH), options.out, "out")
+        check_folder(output_folder(options.out), options.out, "out")
     with sheets.requested(options.figure_width, options.figure_style) as options.width:
         show(find_log(options.runs, options.results, options.metric), options)
 

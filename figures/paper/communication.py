@@ -14,10 +14,10 @@ from matplotlib.lines import Line2D
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.logs import METHOD, curves, drop_epochs, over_workers, target_accuracy
+from aldsgd.logs import METHOD, curves, drop_epochs, over_seeds, over_workers, target_accuracy
 from aldsgd.plots import palette, panels, seeds, style, values
 from aldsgd.plots.command import main
-from aldsgd.tables.targets import describe_target
+from aldsgd.tables.targets import describe_lost_target, describe_target
 
 SUBJECT = "The mean of the workers' test accuracies against the bytes that all workers have sent."
 DROPS = (
@@ -33,7 +33,7 @@ def plot(log: pd.DataFrame) -> Figure:
     points["gigabytes_sent"] = points["logical_bytes"].astype(float) / 1e9
     frame = values.of_runs(points, "mean", keep=("gigabytes_sent",))
     unit, factor = ("GB", 1) if log["logical_bytes"].max() >= 5e9 else ("MB", 1000)
-    # seaborn averages only the seeds at equal x, and MATCHA's bytes differ from seed to seed.
+    # MATCHA's bytes differ from seed to seed.
     frame["sent"] = factor * frame.groupby([*METHOD, "epoch"])["gigabytes_sent"].transform("mean")
     all_points = over_workers(curves(values.drawable(values.whole(log))))
     target, looks, drops = 100 * target_accuracy(all_points), palette.looks(log), drop_epochs(log)
@@ -41,10 +41,11 @@ def plot(log: pd.DataFrame) -> Figure:
     figure, facets = panels.facets(frame)
     references = []
     for axes, data in facets.items():
-        bands = {"errorbar": seeds.interval, "err_kws": {"alpha": 0.13, "linewidth": 0}}
-        sns.lineplot(data, x="sent", y="value", **palette.semantics(looks), **bands, ax=axes)
+        means = over_seeds(data, "value", ["method", "epoch", "sent"])
+        sns.lineplot(means, x="sent", y="mean", estimator=None, **palette.semantics(looks), ax=axes)
+        panels.draw_bands(axes, means, "sent", looks)
         panels.thin_markers(axes)
-        for method, curve in data.drop_duplicates(["method", "epoch"]).groupby("method"):
+        for method, curve in means.groupby("method"):
             for sent in np.interp(drops, curve["epoch"], curve["sent"]):
                 axes.axvline(sent, color=looks[method].color, **DROP)
         if np.isfinite(target):
@@ -53,7 +54,8 @@ def plot(log: pd.DataFrame) -> Figure:
     references += [Line2D([], [], color="0.2", label="learning rate drops", **DROP)] if drops else []
     style.key(figure, [*seeds.handles(looks, log), *references], handlelength=3)
 
-    notes = DROPS * bool(drops), panels.explain_lag(log), describe_target(all_points), panels.explain_methods(log)
+    about_target = describe_target(all_points), describe_lost_target(points, target / 100)
+    notes = DROPS * bool(drops), panels.explain_lag(log), *about_target, panels.explain_methods(log)
     return panels.finish(figure, log, frame, SUBJECT, *notes, intervals="bands")
 
 

@@ -79,7 +79,7 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     # figures of other runs do not replace the committed ones
     monkeypatch.chdir(tmp_path)
     assert all_figures.main(["--results", str(store), "--width", "3.5"]) == 0
-    assert matplotlib.image.imread("my_figures/column/quickstart.png").shape[1] == round(widths.COLUMN_WIDTH * 150)
+    assert matplotlib.image.imread("my_figures/quickstart.png").shape[1] == round(widths.COLUMN_WIDTH * 150)
 
 
 def test_figure_shows_the_means(store):

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -16,7 +17,7 @@ from matplotlib import cycler
 from matplotlib.colors import to_hex
 from matplotlib.text import Text
 
-from aldsgd.logs import read_log
+from aldsgd.logs import ESSENTIAL, read_log
 from aldsgd.plots import palette, sheets, style
 from aldsgd.plots.command import keep_named, main
 from tests.helpers.plotted import assert_shows
@@ -109,13 +110,31 @@ def test_exactly_the_chosen_method_and_comparison_are_drawn(name, tmp_path):
 
 
 def test_three_methods_in_ones_own_colours():
-    methods = ["D-PSGD", "AL-DSGD on D-PSGD", "MATCHA"]
+    """They are given in another order than that of the log."""
+    methods = ["MATCHA", "D-PSGD", "AL-DSGD on D-PSGD"]
     log = keep_named(keep_named(log_of("convergence"), "comparison", ["on equal terms"]), "method", methods)
     with sheets.restyled({"axes.prop_cycle": cycler(color=MINE)}):
         figure = style.make(plot_of("convergence"), log, 3.25)
     assert legend_of(figure)[:-1] == methods and len(figure.axes) == 3
     assert [to_hex(line.get_color()) for line in figure.legends[0].get_lines()[:3]] == MINE[:3]
-    assert all([to_hex(line.get_color()) for line in axes.lines[:3]] == MINE[:3] for axes in figure.axes)
+    expected = {palette.LOOKS[method].marker: color for method, color in zip(methods, MINE, strict=False)}
+    for axes in figure.axes:
+        assert {line.get_marker(): to_hex(line.get_color()) for line in axes.lines[:3]} == expected
+
+
+def test_single_runs_have_a_running_mean_beside_their_evaluations():
+    with style.sheet():
+        source = style.SOURCES[plot_of("convergence")(log_of("convergence", "paper"))]
+    own = source.query("panel == 'b' and method == 'MATCHA'").pivot(index="epoch", columns="quantity", values="value")
+    smooth, single = own["running mean of test accuracy (%)"], own["test accuracy (%)"]
+    assert smooth[50] == pytest.approx(single.loc[40:60].mean())
+    assert smooth[100] == pytest.approx(single.loc[90:100].mean()), "the learning rate drops there"
+
+
+def test_the_caption_names_a_run_that_loses_the_target_again():
+    with style.sheet():
+        figure = plot_of("communication")(log_of("communication", "paper"))
+    assert "The accuracy of AL-DSGD on MATCHA falls below it again." in style.caption_of(figure)
 
 
 @pytest.mark.parametrize("name", SCRIPTS)
@@ -186,12 +205,44 @@ def test_a_log_that_a_spreadsheet_has_sorted_and_saved_gives_the_same_figure(cel
     resaved = cells.sample(frac=1, random_state=0)[cells.columns[::-1]]
     assert draw_sparsity(tmp_path / "resaved", resaved, encoding="utf-8-sig", lineterminator="\r\n") == 0
     assert draw_sparsity(tmp_path / "original", cells) == 0
-    assert len({path.read_bytes() for path in tmp_path.glob("*/figure.paper.png")}) == 1
+    unused = ["train_loss", "averaged_accuracy", "logical_bytes", "lr_drops", "device", "engine"]
+    assert draw_sparsity(tmp_path / "fewer columns", cells.drop(columns=unused)) == 0
+    for suffix in ("png", "caption.txt", "source.csv"):
+        assert len({path.read_bytes() for path in tmp_path.glob(f"*/figure.paper.{suffix}")}) == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_no_deleted_column_changes_a_figure_in_silence(name, tmp_path, monkeypatch, capsys):
+    """Each deleted column is named in one line, until all that the figure needs are back."""
+    drawn = []
+
+    def keep(figure, stem):
+        lines = [(line.get_color(), str(line.get_xydata())) for axes in figure.axes for line in axes.lines]
+        drawn.append((lines, legend_of(figure), style.caption_of(figure), style.SOURCES[figure].to_csv()))
+        return [stem]
+
+    monkeypatch.setattr(style, "save", keep)
+    cells = pd.read_csv(ROOT / "results" / f"{name}.paper.csv", dtype=str, keep_default_na=False)
+    deleted = set(cells) - set(ESSENTIAL)
+    for lacking in (set(), deleted):
+        while True:
+            cells.drop(columns=list(lacking)).to_csv(tmp_path / "log.csv", index=False)
+            if main(plot_of(name), "figure", [str(tmp_path / "log.csv")]) == 0:
+                break
+            error = capsys.readouterr().err.splitlines()[-1]
+            assert (named := lacking & set(re.findall(r"\w+", error))), error
+            lacking -= named
+    assert drawn[0] == drawn[1] and {"device", "engine"} <= deleted
 
 
 @pytest.mark.parametrize(
     ("damage", "cause"),
-    [(lambda cells: cells.drop(columns="test_accuracy"), "test_accuracy"), (lambda cells: cells[1:], "deleted")],
+    [
+        (lambda cells: cells.drop(columns="test_accuracy"), "test_accuracy"),
+        (lambda cells: cells.drop(columns="edges"), "lacks edges,"),
+        (lambda cells: cells[1:], "deleted"),
+    ],
 )
 def test_a_damaged_log_gives_its_cause_in_one_line(damage, cause, cells, tmp_path, capsys):
     assert draw_sparsity(tmp_path / "out", damage(cells)) == 2

@@ -228,6 +228,19 @@ def test_seeds_are_averaged_only_if_their_workers_have_the_same_data(split_seed,
     np.testing.assert_allclose(heat_maps(figure), expected)
 
 
+def test_a_comparison_under_label_skew_draws_one_seed_and_names_it():
+    settings = {"graph": GRAPH, "dirichlet_alpha": 0.3, "epochs": 2, "batch": 4, "lr": 0.1}
+    comparison = aldsgd.compare([DPSGD, ALDSGD], "logistic", digits(), tuning_seeds=[7], seeds=[3, 4], **settings)
+    default, first, second = (comparison.plot_leaders(seed=seed) for seed in (None, 3, 4))
+    for figure, seed in ((default, 3), (first, 3), (second, 4)):
+        assert figure.axes[0].get_title().endswith(f", seed {seed}") and figure.axes[0].get_title().count("seed") == 1
+        own = comparison.frame.query("seed == @seed and epoch == 1").dropna(subset=["worker", COLUMNS[0]])
+        np.testing.assert_allclose(heat_maps(figure)[0][:, 0], own[COLUMNS[0]] / own["step"])
+    assert not np.allclose(heat_maps(first), heat_maps(second))
+    with pytest.raises(ConfigError, match="no seed 5; they have: 3, 4"):
+        comparison.plot_leaders(seed=5)
+
+
 def test_a_command_stores_the_log_and_the_graph(tmp_path):
     options = "--method aldsgd --graph ring --workers 4 --epochs 2 --train-images 128 --seeds 0 1 --results".split()
     assert call(run_command, *options, tmp_path).code == 0
