@@ -50,20 +50,10 @@ from experiments.cli.checker_inputs import (
     matrix_source,
     method_option,
     run_probe,
-    take_split,
     with_method_options,
 )
 from experiments.cli.checker_origin import Origin
-from experiments.cli.checker_output import (
-    FIGURE_FORMATS,
-    as_csv,
-    as_labelled_lines,
-    as_text,
-    plot_rate_map,
-    save_figure,
-    spell_symbols,
-)
-from experiments.cli.checker_summary import paper_verdict
+from experiments.cli.checker_output import FIGURE_FORMATS, as_csv, as_text, plot_rate_map, save_figure, spell_symbols
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 from experiments.running.run_options import add_method_options
@@ -261,15 +251,6 @@ def _print_csv(
     print(spell_symbols(as_csv(setting, checks, "; ".join(files), probe=probe)), end="", flush=True)
 
 
-def _print_text(
-    setting: Setting, checks: Mapping[str, Check], notes: Sequence[str], *, summary_only: bool, with_verdict: bool
-) -> None:
-    width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
-    if with_verdict:
-        print(as_labelled_lines(paper_verdict(checks).items(), width))
-    print(as_text(setting, checks, width, notes=notes, summary_only=summary_only), end="", flush=True)
-
-
 def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None) -> None:
     if not setting.has_matrices:
         print("No figure was drawn, because no mixing matrix describes the code.", file=sys.stderr)
@@ -297,7 +278,6 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if timeout is not None and probe is None:
         raise ConfigError("--timeout only applies to --probe")
     network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
-    split = take_split(network, has_report=report is not None)
     files = options.get("matrix", [])
     if probe is not None:
         options = run_probe(probe, options, timeout=timeout)
@@ -318,10 +298,13 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     summary_only = output_format == "table" and not needs_table and (sys.stdout.isatty() or probe is not None)
     checks = check_assumptions(setting, leaders=not summary_only)
 
+    is_paper = not (options or network)
     if output_format == "csv":
         _print_csv(setting, checks, notes, files, probe)
     else:
-        _print_text(setting, checks, notes, summary_only=summary_only, with_verdict=not (options or network))
+        width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
+        text = as_text(setting, checks, width, notes=notes, summary_only=summary_only, with_verdict=is_paper)
+        print(text, end="", flush=True)
     if figure is not None:
         _draw(setting, checks, figure if isinstance(figure, Path) else None)
     if report is not None:
@@ -329,9 +312,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
 
         origin = Origin(sys.argv[1:] if arguments is None else arguments, [probe] if probe else files)
         named = report if isinstance(report, Path) else None
-        for path in write_report(
-            named, setting, checks, origin, notes=notes, with_verdict=not (options or network), split=split
-        ):
+        for path in write_report(named, setting, checks, origin, notes=notes, with_verdict=is_paper):
             print(f"Wrote {path}", file=sys.stderr)
     is_own_setting = bool(options.keys() - constants_given)
     if (strict or is_own_setting) and not (checks["connected"].holds and checks["consensus"].holds):

@@ -16,7 +16,7 @@ import math
 import warnings
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 from torch import Tensor
@@ -65,15 +65,12 @@ class _Ended(Exception):
     """Training has taken enough steps, or has diverged."""
 
 
-def train_briefly(method: Algorithm, lr: float, **split: Any) -> Training:
-    """Train an MLP with plain SGD in float64, from a different initial model at each worker.
-
-    ``split`` are the fields of ``Settings`` that divide the data among the workers.
-    """
+def train_briefly(method: Algorithm, lr: float) -> Training:
+    """Train an MLP with plain SGD in float64, from a different initial model at each worker."""
     data, n = load("digits"), method.n
     epochs = math.ceil(STEPS / (len(data.train_targets) // (n * BATCH)))
     settings = Settings(
-        epochs=epochs, batch=BATCH, lr=float(lr), weight_decay=0.0, schedule="constant", precision="float64", **split
+        epochs=epochs, batch=BATCH, lr=float(lr), weight_decay=0.0, schedule="constant", precision="float64"
     )
     trainer = Trainer(method, partial(models.build, "mlp", data.outputs, data.shape), data, settings)
     x = trainer.state.x[:n]

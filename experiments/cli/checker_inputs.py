@@ -123,21 +123,9 @@ def add_network_options(parser: argparse.ArgumentParser) -> None:
     add("--batch", type=int, metavar="N", help="size of a mini-batch")
     add("--weight-decay", type=float, metavar="X", help="weight decay")
     add("--augment", action=argparse.BooleanOptionalAction, help="crop and flip the images at random")
-    add("--split", metavar="NAME", help="how the data is divided, also in a report's training: iid or dirichlet")
+    add("--split", metavar="NAME", help="how the data is divided: iid or dirichlet")
     add("--dirichlet-alpha", type=float, metavar="X", help="concentration of the Dirichlet split")
     add("--seed", type=int, metavar="N", help="seed of the initial weights and of the samples")
-
-
-def take_split(network: dict[str, Any], *, has_report: bool) -> dict[str, Any]:
-    """Return the options that divide the data. If only a report's training needs them, remove them from ``network``."""
-    if "dirichlet_alpha" in network:
-        network.setdefault("split", "dirichlet")
-    split: dict[str, Any] = {name: network[name] for name in ("split", "dirichlet_alpha") if name in network}
-    if split and network == split:
-        if not has_report:
-            raise ConfigError("the split of the data changes no verdict: add --report, or --model to estimate zeta")
-        network.clear()
-    return split
 
 
 def estimate_from_network(
@@ -159,6 +147,8 @@ def estimate_from_network(
     from experiments.running.configuration import RunConfig
     from experiments.shared.theory.network_constants import constants_of_run, run_of_saved_model  # imports torch
 
+    if "dirichlet_alpha" in options:
+        options.setdefault("split", "dirichlet")
     samples = {"curvature_samples": options.pop("curvature_samples")} if "curvature_samples" in options else {}
     config = RunConfig(**options) if saved is None else run_of_saved_model(saved, **options)
     found = constants_of_run(config, folder, progress=sys.stderr.isatty(), **samples)

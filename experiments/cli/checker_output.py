@@ -20,7 +20,7 @@ from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.description import as_columns, describe
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import VERDICTS, assumed, legend, sections
-from experiments.cli.checker_summary import describe_input, summarise, summarise_base
+from experiments.cli.checker_summary import describe_input, paper_verdict, summarise, summarise_base
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -41,10 +41,11 @@ def as_text(
     *,
     notes: Sequence[str] = (),
     summary_only: bool = False,
+    with_verdict: bool = False,
 ) -> str:
     """Format the answer, the setting and the table of assumptions in lines of at most ``width`` characters.
 
-    ``notes`` are further sentences on what was assumed.
+    ``notes`` are further sentences on what was assumed. ``with_verdict`` adds the verdict on the paper.
     """
     summary = summarise(setting, checks)
     answer = [*summary.items(), *(("Assumed", note) for note in (*assumed(setting), *notes))]
@@ -55,6 +56,7 @@ def as_text(
         return as_labelled_lines([*answer, ("Checked", checked)], width)
     blocks = [
         as_labelled_lines(answer, width).splitlines(),
+        as_labelled_lines(paper_verdict(checks).items() if with_verdict else (), width).splitlines(),
         as_labelled_lines(summarise_base(setting, checks).items(), width).splitlines(),
         [line for topic in describe(setting) for line in _wrap(topic, width, indent=10)],
         _table(setting, checks, width),
@@ -138,23 +140,17 @@ def rate_map(setting: Setting, checks: Mapping[str, Check]) -> tuple[np.ndarray,
     return alphas, omegas, np.array(rates)
 
 
-def colour_bar_ticks(smallest_rate: float) -> np.ndarray:
-    """Return round values of r, evenly spaced, from at most ``smallest_rate`` up to 1."""
-    span = min(max(1 - smallest_rate, 0.04), 1.0)
-    spacing = next(spacing for spacing in (0.01, 0.02, 0.05, 0.1, 0.2) if span <= 7 * spacing)
-    return np.round(1 - spacing * np.arange(math.ceil(span / spacing), -1, -1), 2)
-
-
 def plot_rate_map(setting: Setting, checks: Mapping[str, Check]) -> "Figure":
     """Draw the contraction rate over alpha and the leaders' total weight, with a star at the chosen setting."""
     from matplotlib import colormaps
     from matplotlib.figure import Figure
+    from matplotlib.ticker import MaxNLocator
 
     alphas, omegas, rates = rate_map(setting, checks)
     figure = Figure(figsize=(7, 4.8), layout="constrained")
     axes = figure.subplots()
     # The top of the scale lies just below 1, so that r = 1 gets the colour for no consensus.
-    ticks = np.minimum(colour_bar_ticks(rates.min()), BELOW_ONE)
+    ticks = MaxNLocator(7, steps=[1, 2, 5, 10]).tick_values(min(rates.min(), 0.96), 1).clip(max=BELOW_ONE)
     lowest = ticks[0]
     levels = np.linspace(lowest, BELOW_ONE, 4 * len(ticks) - 3)
     colors = colormaps["viridis_r"].with_extremes(over="0.85")

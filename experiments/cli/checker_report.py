@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import takewhile
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import jinja2
 import numpy as np
@@ -55,12 +55,8 @@ def write_report(
     *,
     notes: Sequence[str],
     with_verdict: bool,
-    split: Mapping[str, Any],
 ) -> list[Path]:
-    """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths.
-
-    ``split`` holds the options that divide the data of the short training.
-    """
+    """Write the page to the file that the user has named, if any, and the LaTeX table beside it. Return both paths."""
 
     def public(text: str) -> str:
         return without_advice(origin.without_folders(text.removeprefix("none: ")))
@@ -77,7 +73,7 @@ def write_report(
     described = public_lines(line.split(":", 1) for line in describe(setting))
     assumptions = public_lines(("Assumed", note) for note in (*assumed(setting), *notes))
     answer = [line for line in summarise(setting, checks).items() if line[0] != "Edited code"]  # the origin has them
-    about_training, curves = _training_pictures(setting, checks, split)
+    about_training, curves = _training_pictures(setting, checks)
     origin_lines = list(origin.describe(code).items())
     page = _render(
         title=origin.without_folders(title),
@@ -161,9 +157,7 @@ def _graph_picture(setting: Setting) -> Picture | None:
     return Picture("The graph and its groups", _as_data_url(plot_groups(setting)), caption)
 
 
-def _training_pictures(
-    setting: Setting, checks: Mapping[str, Check], split: Mapping[str, Any]
-) -> tuple[str, list[Picture]]:
+def _training_pictures(setting: Setting, checks: Mapping[str, Check]) -> tuple[str, list[Picture]]:
     """Train the method, and return a description of the run with the two figures."""
     if setting.matrix is not None and setting.obstacle:
         return f"Nothing was trained, because {setting.obstacle}.", []
@@ -171,13 +165,11 @@ def _training_pictures(
         return f"Nothing was trained, because the digits suffice for up to {short_training.MOST_WORKERS} workers.", []
     if setting.algorithm.asynchronous:
         return "Nothing was trained, because the method is asynchronous.", []
-    training = short_training.train_briefly(setting.algorithm, setting.lr, **split)
-    shards = f"{split.get('split', 'iid')} shards"
-    shards += f" with concentration {split['dirichlet_alpha']:g}" if "dirichlet_alpha" in split else ""
+    training = short_training.train_briefly(setting.algorithm, setting.lr)
     measured, steps = training.measured, len(training.gradients)
     text = (
         f"The method trained an MLP on the digits for {steps} steps, with plain SGD in float64, η = {setting.lr:g} and "
-        f"mini-batches of {short_training.BATCH}, on {shards}. Each worker started from a different model. This is "
+        f"mini-batches of {short_training.BATCH}, on iid shards. Each worker started from a different model. This is "
         "one seed."
     )
     text += " The verdict on consensus is about the mixing alone, and each gradient step adds to the distance."

@@ -21,18 +21,12 @@ def plot_against_prediction(measured: np.ndarray, predicted: np.ndarray | None, 
         axes, steps = figure.subplots(), first + np.arange(len(measured))
         # Without markers, a value between two zeros would not show.
         marker = "." if (measured <= ROUNDING).any() and not is_zero else ""
-        axes.plot(steps, visible(measured), color="#0072B2", linewidth=1.0, marker=marker, ms=2.5, label="measured")
-        if predicted is not None:
-            axes.plot(
-                steps,
-                visible(predicted),
-                "--",
-                color="#D55E00",
-                linewidth=1.0,
-                marker=marker,
-                ms=2.5,
-                label="predicted",
-            )
+        for name, values, line, color in (
+            ("measured", measured, "-", "#0072B2"),
+            ("predicted", predicted, "--", "#D55E00"),
+        ):
+            if values is not None:
+                axes.plot(steps, visible(values), line, color=color, linewidth=1.0, marker=marker, ms=2.5, label=name)
         axes.set(xlabel="step", ylabel=label, yscale="log")
         if is_zero:
             axes.set_ylim(ROUNDING / 10, 1)

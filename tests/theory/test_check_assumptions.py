@@ -26,7 +26,7 @@ from aldsgd.theory.orders import Leading
 from aldsgd.theory.rounding import round_inward
 from aldsgd.theory.setting import Setting
 from experiments.check_assumptions import main
-from experiments.cli.checker_output import as_text, colour_bar_ticks, rate_map
+from experiments.cli.checker_output import as_text, rate_map
 from experiments.running.command import command
 from experiments.running.configuration import RunConfig
 
@@ -433,12 +433,6 @@ def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
     assert "Assumption" in capsys.readouterr().out
 
 
-def test_the_colour_bar_has_round_ticks():
-    assert colour_bar_ticks(0.0).tolist() == [0, 0.2, 0.4, 0.6, 0.8, 1]
-    assert colour_bar_ticks(0.57).tolist() == [0.5, 0.6, 0.7, 0.8, 0.9, 1]
-    assert colour_bar_ticks(1.3).tolist() == [0.96, 0.97, 0.98, 0.99, 1]
-
-
 @pytest.mark.parametrize(
     "arguments, message",
     [
@@ -448,7 +442,7 @@ def test_the_colour_bar_has_round_ticks():
         ("--steps 0", "steps must be a number"),
         ("--graphs 0", "graphs = 0"),
         ("--graphs 4", "1 to 3 graphs"),
-        ("--dirichlet-alpha 0.1", "add --report"),
+        ("--dirichlet-alpha 0.1", "give --model"),
         ("--graph ring --workers 100000", "2 to 1024 workers"),
         ("--graph ring --workers 65 --base matcha", "at most 64 workers"),
         ("--graph torus:9x9 --method matcha", "at most 64 workers"),

@@ -154,9 +154,9 @@ def test_a_terminal_gets_the_summary_unless_more_is_asked_for(
     assert is_full or len(output.splitlines()) < 11
 
 
-def test_the_verdict_on_the_paper_comes_first(capsys):
+def test_the_method_comes_first_and_then_the_verdict_on_the_paper(capsys):
     main(arguments=[])
-    verdict, summary = (" ".join(block.split()) for block in capsys.readouterr().out.split("\n\n")[:2])
+    summary, verdict = (" ".join(block.split()) for block in capsys.readouterr().out.split("\n\n")[:2])
     for finding in ("workers 0 and 4 are disconnected", "connects all", "does not preserve the mean", "does not apply"):
         assert finding in verdict
     assert summary.startswith("Method: AL-DSGD Connected: yes") and "Mean preserved: NO" in summary

@@ -95,17 +95,6 @@ def test_a_method_that_fails_still_gets_its_report(options, pictures, sentence, 
     assert np.isin([cell.get_text() for cell in page.select("td[class]")], ["NO", "unknown"]).any()
 
 
-@pytest.mark.long
-def test_the_training_of_a_report_has_the_split_that_it_names(tmp_path):
-    options = "--graph ring --workers 4 --dirichlet-alpha 0.1 --report".split()
-    main(arguments=[*options, str(tmp_path / "check.html")])
-    text = (tmp_path / "check.html").read_text(encoding="utf-8")
-    assert "on dirichlet shards with concentration 0.1" in text and "diverged" not in text
-    method = DPSGD(ring(4))
-    skewed = short_training.train_briefly(method, 0.1, split="dirichlet", dirichlet_alpha=0.1)
-    assert skewed.measured.distance[-1] > 2 * short_training.train_briefly(method, 0.1).measured.distance[-1]
-
-
 @pytest.fixture
 def home(tmp_path, monkeypatch):
     """Work in one folder of a user, whose files are in another."""
