@@ -43,26 +43,12 @@ def equal_weight_alpha(laplacian: np.ndarray, rule: str = "nonzero") -> float:
     return float(2 / (low + nonzero[-1]))
 
 
-def gossip_matrix(topology: Topology, alpha: float) -> np.ndarray:
-    """W = I - alpha L with all edges active, float64 (n, n)."""
-    return np.eye(topology.n) - alpha * topology.laplacian
-
-
 def metropolis_matrix(topology: Topology) -> np.ndarray:
     """W_ij = 1 / (1 + max(d_i, d_j)) on edges, the diagonal takes the rest; all entries >= 0, float64 (n, n)."""
     w = np.zeros((topology.n, topology.n))
     for i, j in topology.edges:
         w[i, j] = w[j, i] = 1 / (1 + max(topology.degrees[i], topology.degrees[j]))
     return w + np.diag(1 - w.sum(axis=1))
-
-
-def rho(w: np.ndarray) -> float:
-    """||W^T W - J||_2 of a fixed (n, n) gossip matrix, J = 11^T/n; below 1 means that repeated mixing averages.
-
-    MATCHA's rho without the expectation; of a symmetric W the square of its second largest absolute eigenvalue.
-    """
-    w = square(w, "a gossip matrix")
-    return _disagreement_norm(w.T @ w)
 
 
 @dataclass(frozen=True)
@@ -135,7 +121,7 @@ def expected_matcha(topology: Topology, p: Sequence[float], alpha: float) -> tup
 
 def matcha_rho(topology: Topology, p: Sequence[float], alpha: float) -> float:
     """||E[W^T W] - J||_2 of MATCHA's random matrix, exact."""
-    return _disagreement_norm(expected_matcha(topology, p, alpha)[1])
+    return float(np.linalg.norm(expected_matcha(topology, p, alpha)[1] - 1 / topology.n, 2))
 
 
 def square(values, what: str) -> np.ndarray:
@@ -149,10 +135,6 @@ def square(values, what: str) -> np.ndarray:
     if array.ndim != 2 or array.shape[0] != array.shape[1] or not array.size:
         raise ConfigError(f"{what} must be square, not of shape {array.shape}")
     return array.astype(float, copy=False)
-
-
-def _disagreement_norm(second_moment: np.ndarray) -> float:
-    return float(np.linalg.norm(second_moment - 1 / len(second_moment), 2))
 
 
 def _moments(topology: Topology, p: Sequence[float]) -> tuple[np.ndarray, np.ndarray]:

@@ -68,11 +68,6 @@ def can_grow(steps: Sequence[np.ndarray], factor: float) -> bool:
     return False
 
 
-def worst_one_step(matrices: np.ndarray) -> float:
-    """max over the matrices (D, n, n) of ||(I - J) C||_2^2: below one, every sequence contracts; the crude test."""
-    return float(np.linalg.norm(disagreement_part(matrices), 2, axis=(-2, -1)).max() ** 2)
-
-
 def ellipsoid_rate(steps: Sequence[np.ndarray], tolerance: float = 0.005) -> float:
     """Certified upper bound on what any adversary can do, from one ellipsoid P_t per step of the period.
 

@@ -3,10 +3,6 @@
 Nothing is modelled: every step is the library's own (``iteration.advance``) in float64, on n workers in one process.
 """
 
-from collections.abc import Iterator
-from itertools import count, islice
-from typing import Any
-
 import numpy as np
 import torch
 
@@ -18,37 +14,18 @@ from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 
 
-class BareStepper:
-    """Steps of a method in one process on the rows of ``x`` (n + centres, d), in place, with gradients given."""
-
-    def __init__(self, algorithm: Algorithm, x: torch.Tensor, settings: Settings):
-        self.algorithm, self.state = algorithm, started(checked(algorithm), x, (x.shape[1],))
-        self.network: Any = LocalNetwork(algorithm.n, centres=algorithm.centres)
-        self.local = LocalRule(x[: algorithm.n], self.network.workers, settings, steps=1)
-
-    def __call__(self, t: int, losses: torch.Tensor, gradients: torch.Tensor) -> None:
-        self.network.step = t
-        advance(self.algorithm, self.algorithm.step(t), self.network, self.state, gradients, self.local, losses)
-
-
-def states(algorithm: Algorithm, start: np.ndarray, eta: float, pull) -> Iterator[np.ndarray]:
-    """The models (n, d) after each step from ``start``; ``pull``: models -> (losses (n,), gradients (n, d))."""
-    x = torch.tensor(np.concatenate([start, np.repeat(start.mean(axis=0)[None], algorithm.centres, axis=0)]))
-    step = BareStepper(algorithm, x, Settings(lr=eta, weight_decay=0.0))
-    for t in count():
-        step(t, *map(torch.tensor, pull(step.state.x[: algorithm.n].numpy())))
-        step.local.next()
-        yield step.state.x[: algorithm.n].numpy().copy()
-
-
 def products(algorithm: Algorithm, steps: int, seed: int = 0) -> list[np.ndarray]:
     """C_t ... C_1 C_0 (n, n) for t = 0, ..., steps - 1: what becomes of the identity where nobody moves.
 
     Losses, where leaders are judged by them, are drawn uniformly and anew at each step.
     """
-    rng = np.random.default_rng([seed, algorithm.n])
-
-    def pull(x):
-        return rng.random(len(x)), np.zeros_like(x)
-
-    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, pull), steps))
+    n, rng, found = algorithm.n, np.random.default_rng([seed, algorithm.n]), []
+    x = torch.tensor(np.vstack([np.eye(n), np.full((algorithm.centres, n), 1 / n)]))
+    state, network = started(checked(algorithm), x, (n,)), LocalNetwork(n, centres=algorithm.centres)
+    local = LocalRule(x[:n], network.workers, Settings(lr=1.0, weight_decay=0.0), steps=1)
+    for t in range(steps):
+        network.step = t
+        advance(algorithm, algorithm.step(t), network, state, x.new_zeros(n, n), local, torch.tensor(rng.random(n)))
+        local.next()
+        found.append(state.x[:n].numpy().copy())
+    return found

@@ -11,19 +11,19 @@ import numpy as np
 
 @dataclass(frozen=True)
 class Landscape:
-    """An objective. value: (..., d) -> (...). gradient: (..., d) -> (..., d). minimum: its smallest value. saddle:
-    (d,), a stationary point between its minima. width: standard deviation of starting points in each coordinate."""
+    """An objective. value: (..., d) -> (...). gradient: (..., d) -> (..., d). minimum: its smallest value.
+    dimensions: d. width: standard deviation of starting points in each coordinate."""
 
     name: str
     value: Callable[[np.ndarray], np.ndarray]
     gradient: Callable[[np.ndarray], np.ndarray]
     minimum: float
-    saddle: np.ndarray
+    dimensions: int
     width: float
 
     def starts(self, rng: np.random.Generator, runs: int, n: int) -> np.ndarray:
         """Normal starting points (R, n, d), cut off at two standard deviations."""
-        points = rng.standard_normal((runs, n, len(self.saddle)))
+        points = rng.standard_normal((runs, n, self.dimensions))
         return self.width * np.clip(points, -2, 2)
 
     def mirrored(self, rng: np.random.Generator, runs: int, n: int) -> np.ndarray:
@@ -48,12 +48,10 @@ def wells(tilt: float) -> Landscape:
         return np.stack([a * a * a - a + tilt, x[..., 1]], axis=-1)
 
     deepest = float(value(np.array([roots[0], 0.0])))
-    return Landscape(
-        "two wells" if tilt else "two equal wells", value, gradient, deepest, np.array([roots[1], 0.0]), 1.0
-    )
+    return Landscape("two wells" if tilt else "two equal wells", value, gradient, deepest, 2, 1.0)
 
 
-def egg_box(d: int = 2) -> Landscape:
+def egg_box() -> Landscape:
     """sum_k x_k^2 / 20 + (1 - cos 3 x_k) / 2: a well in every cell, deeper toward the middle."""
 
     def value(x):
@@ -62,10 +60,7 @@ def egg_box(d: int = 2) -> Landscape:
     def gradient(x):
         return x / 10 + 1.5 * np.sin(3 * x)
 
-    edge = 1.0  # the maximum of a coordinate between its two innermost wells, by Newton's method
-    for _ in range(20):
-        edge -= float(gradient(np.array([edge]))[0]) / (0.1 + 4.5 * np.cos(3 * edge))
-    return Landscape("egg box", value, gradient, 0.0, np.array([edge] + [0.0] * (d - 1)), 2.0)
+    return Landscape("egg box", value, gradient, 0.0, 2, 2.0)
 
 
 def factorisation(size: int = 6, rank: int = 2) -> Landscape:
@@ -84,7 +79,7 @@ def factorisation(size: int = 6, rank: int = 2) -> Landscape:
         U, E = error(x)
         return (E @ U).reshape(x.shape)
 
-    return Landscape("matrix factorisation", value, gradient, 0.0, np.zeros(size * rank), 0.5)
+    return Landscape("matrix factorisation", value, gradient, 0.0, size * rank, 0.5)
 
 
 def alone(x, centre, gradient, values, eta, strength):

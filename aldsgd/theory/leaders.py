@@ -145,13 +145,11 @@ def mean_square_radius(operators: Sequence[np.ndarray]) -> float:
     return float(radius ** (1 / len(operators)) * math.exp(scale / len(operators)))
 
 
-def one_step_norm(moment: np.ndarray) -> float:
-    """||E[C^T (I - J) C]||_2 from the compressed moment: below one suffices for contraction, but is not necessary."""
-    return float(np.linalg.norm(np.einsum("pqps->qs", moment), 2))
-
-
 def period_norm(operators: Sequence[np.ndarray]) -> float:
-    """||E[P^T (I - J) P]||_2 of the product P of a period of independent steps, operators in the order of time."""
+    """||E[P^T (I - J) P]||_2 of the product P of a period of independent steps, operators in the order of time.
+
+    A norm below one suffices for contraction, but is not necessary.
+    """
     m = math.isqrt(len(operators[0]))
     value = np.eye(m).ravel()
     for matrix in reversed(operators):

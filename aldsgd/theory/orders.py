@@ -30,14 +30,13 @@ from aldsgd.theory.leaders import (
     influence,
     mean_matrix,
     mean_square_radius,
-    one_step_norm,
     operator,
     period_norm,
     pulls,
     settled,
     step_terms,
 )
-from aldsgd.theory.mixing import GossipStep, Outcomes, leader_choices, selection
+from aldsgd.theory.mixing import GossipStep, Outcomes, selection
 
 
 @dataclass(frozen=True)
@@ -102,22 +101,14 @@ class Moments(NamedTuple):
 
 def step_moments(step: GossipStep, leading: Leading) -> Moments:
     """Exact moments of a step with these leaders; where a force comes first, n <= 8."""
-    n = step.n
     if not any(leading.force):  # M = C, whose moments have a closed form
         moment, mean = combine(step_terms(step), step.alpha, leading.weights), mean_matrix(step, leading.weights)
         return Moments(moment, moment, moment, mean, mean)
-    total = [np.zeros((n,) * 4) for _ in range(3)] + [np.zeros((n, n)) for _ in range(2)]
-    for chance, event in step.events():
-        shares, best = leader_choices(event.graph)
-        b, c = leading.matrices(event.gossip, selection(best), selection(event.degree_leaders))
-        m = c @ b
-        weighted = (chance * shares)[:, None, None]
-        for place, (one, two) in enumerate(((m, m), (m, c), (c, c))):
-            outer = (weighted * one).reshape(len(one), -1).T @ two.reshape(len(two), -1)
-            total[place] += outer.reshape(n, n, n, n)
-        total[3] += (weighted * m).sum(axis=0)
-        total[4] += (weighted * c).sum(axis=0)
-    return Moments(*total)
+    outcomes = step.all_outcomes()
+    m, c = (each.mixing_matrices(step, outcomes) for each in (leading, Leading(leading.weights)))
+    p = outcomes.probability
+    state, cross, noise = (np.tensordot(p[:, None, None] * one, two, (0, 0)) for one, two in ((m, m), (m, c), (c, c)))
+    return Moments(state, cross, noise, np.tensordot(p, m, 1), np.tensordot(p, c, 1))
 
 
 def period_moments(schedule: Sequence[GossipStep], leading: Leading) -> list[Moments]:
@@ -172,12 +163,11 @@ def perron_weights(schedule: Sequence[GossipStep], leading: Leading) -> list[np.
 
 def described(moments: Sequence[Moments]) -> dict[str, float]:
     """What a period does to disagreement and to the mean, under the names of docs/theory/results.md."""
-    small = [compress(own.state) for own in moments]
-    operators = [operator(moment) for moment in small]
+    operators = [operator(compress(own.state)) for own in moments]
     return {
         "period": len(moments),
         "rate": mean_square_radius(operators),
-        "one_step": max(map(one_step_norm, small)),
+        "one_step": max(period_norm([each]) for each in operators),
         "period_norm": period_norm(operators),
         "drift": max(column_moments(own.state, own.mean)["drift"] for own in moments),
         "entry_rms": max(column_moments(own.noise, own.entry)["column_rms"] for own in moments),

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from functools import cached_property
 
 import numpy as np
+from scipy.special import expit
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.leaders import check_workers, operator
@@ -193,7 +194,7 @@ class Logistic:
     def gradient_norm2(self, x: np.ndarray) -> np.ndarray:
         """||grad F(x)||^2 for x (..., d)."""
         signed = self.shards.reshape(-1, x.shape[-1])
-        inner = -_sigmoid(-(x @ signed.T)) @ signed / len(signed)
+        inner = -expit(-(x @ signed.T)) @ signed / len(signed)
         return np.square(inner + 2 * self.lam * x / (1 + x**2) ** 2).sum(axis=-1)
 
     def draw(self, x: np.ndarray, rng: np.random.Generator) -> tuple[np.ndarray, np.ndarray]:
@@ -202,12 +203,8 @@ class Logistic:
         signed = self.shards[np.arange(self.n)[None, :, None], pick]
         margins = np.einsum("rnbd,rnd->rnb", signed, x)
         losses = np.logaddexp(0, -margins).mean(axis=2) + self.lam * (x**2 / (1 + x**2)).sum(axis=2)
-        inner = -np.einsum("rnb,rnbd->rnd", _sigmoid(-margins), signed) / self.batch
+        inner = -np.einsum("rnb,rnbd->rnd", expit(-margins), signed) / self.batch
         return losses, inner + 2 * self.lam * x / (1 + x**2) ** 2
-
-
-def _sigmoid(value: np.ndarray) -> np.ndarray:
-    return 0.5 * (1 + np.tanh(0.5 * value))
 
 
 def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:

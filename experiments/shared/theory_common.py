@@ -41,7 +41,7 @@ MODELLED_FILES = ("aldsgd/al_dsgd", "aldsgd/method/", "baselines/dpsgd.py", "bas
 def parser(study: Mapping[str, Any]) -> Parser:
     """The options of the script with these ``globals()``.
 
-    ``SEEDS`` are its default ones, five unless it says, and without any it has no --seeds; its ``OPTIONS`` adds more.
+    ``SEEDS`` are its default ones, five unless it says, and without any it has no --seeds; ``USES_IMAGES`` adds --data.
     """
     p, seeds = Parser(description=study["__doc__"]), study.get("SEEDS", range(5))
     p.add_argument("--preset", choices=PRESETS, default="cpu",
@@ -50,8 +50,8 @@ def parser(study: Mapping[str, Any]) -> Parser:
         p.add_argument("--seeds", type=int, nargs="+", default=list(seeds), metavar="SEED",
                        help=f"seeds of the independent runs (default: {' '.join(map(str, seeds))})")  # fmt: skip
     p.add_argument("--results", metavar="DIR", help="folder for the tables (default: my_results; smoke: a cache)")
-    if "OPTIONS" in study:
-        study["OPTIONS"](p)
+    if study.get("USES_IMAGES"):
+        p.add_argument("--data", metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA, else data)")
     return p
 
 
@@ -63,11 +63,6 @@ def unlike(results: str | Path, script: str, options: argparse.Namespace, p: Par
     before = {"preset": "cpu", **kept["configuration"]}
     chosen = {name: value for name, value in vars(options).items() if name not in PLACES or name == "preset"}
     return next((name for name, value in chosen.items() if before.get(name, p.get_default(name)) != value), "")
-
-
-def add_data(p: Parser) -> None:
-    """The option of scripts that train on images."""
-    p.add_argument("--data", metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA, else data)")
 
 
 def script(study: Mapping[str, Any]) -> None:

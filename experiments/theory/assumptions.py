@@ -30,13 +30,13 @@ from aldsgd.graphs import paper_graph
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
 from experiments.report.statements import Case, Statement, allowed_step, at_most, gaps, intervals, named
-from experiments.shared.theory_common import Frame, Frames, add_data, kept, script
+from experiments.shared.theory_common import Frame, Frames, kept, script
 
 if TYPE_CHECKING:
     from aldsgd.data.datasets import Data
 
 
-OPTIONS = add_data
+USES_IMAGES = True
 SPLITS: dict[str, dict[str, Any]] = {
     "iid": {"split": "iid"},
     "dirichlet 0.1": {"split": "dirichlet", "dirichlet_alpha": 0.1, "min_shard": 16},

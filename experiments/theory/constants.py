@@ -19,9 +19,9 @@ from aldsgd.theory.bounds import largest_step
 from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.report.statements import LEARNING_RATES, Case, Statement, said
 from experiments.running.configuration import RunConfig
-from experiments.shared.theory_common import Frames, add_data, kept, script
+from experiments.shared.theory_common import Frames, kept, script
 
-OPTIONS = add_data
+USES_IMAGES = True
 SEEDS = (0,)
 STORED_MODEL = Path("results", "models", "cifar10-aldsgd-b989406a4139.worker-2.safetensors")
 

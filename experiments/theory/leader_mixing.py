@@ -9,13 +9,13 @@ three ways:
     worst case  proved bounds from all 8! orders of the losses (for 16 workers, only a sample, marked as such)
     observed    the leaders of real runs on the digits data set
 
-With --graph, your graph gets a row in every table. For a quick answer, use experiments.check_assumptions instead.
+To check a graph of your own, use experiments.check_assumptions.
 
 Expected result: some columns sum to several times one, and one-step norms exceed one on sparse graphs. The contraction
 rate is still below one whenever the edges of a period connect all workers, even for worst-case leaders. The consensus
 model effectively averages over fewer than n workers.
 
-Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
+Command:  python -m experiments.theory.leader_mixing
 Hardware: two CPU cores. Time: about three minutes, mostly for the worst-case bounds.
 """
 
@@ -24,11 +24,10 @@ from itertools import product
 
 import numpy as np
 
-from aldsgd.graphs import Topology, parse, parse_set
-from aldsgd.graphs.schedules import KINDS
+from aldsgd.graphs import Topology, parse_set
 from aldsgd.graphs.weights import metropolis_matrix
-from aldsgd.support.errors import ConfigError
-from aldsgd.theory.adversary import ellipsoid_rate, fixed_order_rate, greedy_rate, guaranteed_rate, worst_one_step
+from aldsgd.theory.adversary import ellipsoid_rate, fixed_order_rate, greedy_rate, guaranteed_rate
+from aldsgd.theory.consensus import one_step_factor
 from aldsgd.theory.leaders import (
     README,
     combine,
@@ -54,7 +53,6 @@ from experiments.report.statements import (
     label,
     named,
 )
-from experiments.running.options import Parser
 from experiments.shared.theory.schedules import CORES, LEVELS, schedule_of
 from experiments.shared.theory_common import Frame, Frames, script
 
@@ -71,31 +69,9 @@ GRID = {"smoke": 5, "cpu": 10}  # cells per side of the map
 RUNS = {"smoke": (("53.8", 1, "dpsgd"),),
         "cpu": tuple((level, count, core) for core in ("dpsgd", "matcha")
                      for level, count in (("100", 1), ("53.8", 1), ("38.5", 3)))}  # fmt: skip
+#: Further graphs, with their numbers of workers.
+OTHERS = {"smoke": {"torus:3x3": 9}, "cpu": {"ring": 8, "matcha:1": 16}}
 MOST_PAIRS = 400_000
-MOST_WORKERS = 32  # of a custom graph, whose moments are matrices of n^2 x n^2
-
-
-def add_graph(p: Parser) -> None:
-    p.add_argument(
-        "--graph",
-        action="append",
-        default=[],
-        metavar="SPEC",
-        help="a custom graph, such as file:edges.txt; can be repeated",
-    )
-    p.add_argument("--workers", type=int, metavar="N", help="number of workers, if a graph's name does not fix it")
-
-
-OPTIONS = add_graph
-
-
-def check_graph(spec: str, workers: int | None) -> None:
-    """Raise ConfigError for a schedule, and for a graph without an edge or with too many workers."""
-    if spec.partition(":")[0] in KINDS:
-        raise ConfigError(f"--graph {spec} is a schedule, not one graph: use experiments.check_assumptions")
-    graph = parse(spec, workers)
-    if graph.n > MOST_WORKERS or not graph.edges:
-        raise ConfigError(f"--graph {spec} must have an edge, and at most {MOST_WORKERS} workers")
 
 
 def degree_leads(schedule: list[GossipStep]) -> float:
@@ -140,7 +116,7 @@ def adversarial(level: str, graphs: Sequence[Topology], sample: int, most_pairs:
     how = f"{len(steps[0])} matrices from all {len(orders)} orders" if exhaustive else f"{len(orders)} sampled orders"
     if len(steps) == 1:
         low = max(low, fixed_order_rate(steps[0]))
-    crude, high = max(map(worst_one_step, steps)), np.nan
+    crude, high = max(map(one_step_factor, steps)), np.nan
     if low < BELOW_ONE and exhaustive:
         high = ellipsoid_rate(steps)
         if high >= 1 and len(steps) == 1 and len(steps[0]) ** 2 <= most_pairs:
@@ -178,9 +154,6 @@ def tables(options) -> dict[str, list[dict]]:
     smoke = preset == "smoke"
     rows: list[dict] = []
     cells: list[dict] = []
-    # First, so that a graph that cannot be used is noticed before any work.
-    for spec in options.graph:
-        check_graph(spec, options.workers)
     sample, pairs = (200, 0) if smoke else (2000, MOST_PAIRS)
     for level in LEVELS[preset]:
         for count in (1,) if smoke else (1, 3):
@@ -191,8 +164,7 @@ def tables(options) -> dict[str, list[dict]]:
                     cells += map_rows(core, level, graphs, ALPHAS[preset], GRID[preset])
             rows += [adversarial(level, graphs, sample, pairs), any_leaders(level, graphs)]
             print(f"  level {level}, {count} graphs: done", flush=True)
-    others = {} if smoke else {"ring": 8, "matcha:1": 16}
-    for spec, workers in (others | dict.fromkeys(options.graph, options.workers)).items():
+    for spec, workers in OTHERS[preset].items():
         graphs = parse_set(spec, 1, workers)
         rows += random_ranks("dpsgd", spec, graphs)
         rows += [adversarial(spec, graphs, sample, pairs), any_leaders(spec, graphs)]

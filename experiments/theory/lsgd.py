@@ -97,10 +97,10 @@ def of_runs(landscape: Landscape, seed: int, preset: str) -> tuple[list[dict], l
 
 
 def mirrored(landscape: Landscape, seed: int, preset: str) -> list[dict]:
-    """What pairs of workers on both sides of a saddle come to; values in units of the saddle's excess."""
+    """What pairs of workers on both sides of the saddle at zero come to; values in units of the saddle's excess."""
     start = landscape.mirrored(np.random.default_rng([seed, 2]), RUNS[preset], WORKERS)
     disturbed = start + 1e-3 * np.random.default_rng([seed, 3]).standard_normal(start.shape)
-    height, rows = float(landscape.value(landscape.saddle)) - landscape.minimum, []
+    height, rows = float(landscape.value(np.zeros(landscape.dimensions))) - landscape.minimum, []
     for noise, points in ((0.0, start), (1e-3, disturbed)):
         for method in METHODS:
             for strength in STRENGTHS[preset] if method != "no exchange" else (0.0,):

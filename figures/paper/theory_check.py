@@ -7,6 +7,7 @@ from aldsgd.plots.sheets import sheet
 
 #: Smaller values are the rounding errors of float64. They are left out, or drawn at this height if all are.
 ROUNDING = 1e-12
+_LOOKS = {"measured": {"color": "#0072B2"}, "predicted": {"color": "#D55E00", "linestyle": "--"}}
 
 
 def plot_against_prediction(measured: np.ndarray, predicted: np.ndarray | None, *, label: str, first: int) -> Figure:
@@ -21,12 +22,9 @@ def plot_against_prediction(measured: np.ndarray, predicted: np.ndarray | None, 
         axes, steps = figure.subplots(), first + np.arange(len(measured))
         # Without markers, a value between two zeros would not show.
         marker = "." if (measured <= ROUNDING).any() and not is_zero else ""
-        for name, values, line, color in (
-            ("measured", measured, "-", "#0072B2"),
-            ("predicted", predicted, "--", "#D55E00"),
-        ):
+        for name, values in (("measured", measured), ("predicted", predicted)):
             if values is not None:
-                axes.plot(steps, visible(values), line, color=color, linewidth=1.0, marker=marker, ms=2.5, label=name)
+                axes.plot(steps, visible(values), **_LOOKS[name], linewidth=1.0, marker=marker, ms=2.5, label=name)
         axes.set(xlabel="step", ylabel=label, yscale="log")
         if is_zero:
             axes.set_ylim(ROUNDING / 10, 1)

@@ -12,7 +12,7 @@ from matplotlib.lines import Line2D
 from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
 from figures.common import figure
-from figures.theory.common import COLORS, Frames, frames, plain
+from figures.theory.common import COLORS, GUIDE, Frames, frames, plain
 
 KINDS = ["dataset", "model"]
 
@@ -74,7 +74,7 @@ def draw(tables: Frames) -> Figure:
     lines(two, "(b) noise", rows, "variance", "mini-batch gradient variance", length)
     lines(three, "(c) dissimilarity", rows, "zeta2", r"$\zeta^2$", length)
     lines(four, "(d) mini-batch loss against full loss", smooth, "with_loss", "rank correlation", length, log=False)
-    four.axhline(0, color="0.4", linewidth=0.8, linestyle=":")
+    four.axhline(0, **GUIDE)
     low, high = four.get_ylim()
     four.set_ylim(max(low, -1.05), min(high, 1.05))
     hits(five, probes)

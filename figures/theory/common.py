@@ -3,19 +3,23 @@
 from collections.abc import Iterable
 from pathlib import Path
 
+from matplotlib.artist import Artist
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator
 
 from aldsgd.method.catalogue import Look
 from aldsgd.plots import palette
 from aldsgd.theory import records
 from baselines import discovery
-from experiments.shared.theory_common import Frames
+from experiments.shared.theory_common import Frame, Frames, Series
 
 # For what is no method: levels, workers, graphs; none is a method's colour. Told apart by marker as well.
 COLORS = ("#440154", "#31688E", "#35B779", "#B8A800", "#B5396B", "#5D6D7E", "#80C000", "#6E2C00")
 MARKERS = ("o", "s", "^", "v", "P", "X", "h", "*")
 LEADERS = {"dpsgd": "AL-DSGD on D-PSGD", "matcha": "AL-DSGD on MATCHA"}
+#: The look of a line that marks a level, such as r = 1.
+GUIDE = {"color": "0.4", "linewidth": 0.8, "linestyle": ":"}
 
 
 def frames(results: Path, script: str) -> Frames:
@@ -33,6 +37,16 @@ def method_look(method: str) -> Look:
     """Return the look of a method. The paper's four get the first colours of a user's style, and others the fifth."""
     look, order = discovery.look(method), ["D-PSGD", LEADERS["dpsgd"], "MATCHA", LEADERS["matcha"], method]
     return look._replace(color=palette.color(order.index(method), look.color))
+
+
+def rotating(rows: Frame) -> Series:
+    """Return the suffix that marks rotating graphs in a name, such as " ×3", or none for a single graph."""
+    return (" ×" + rows["graphs"].astype(str)).where(rows["graphs"] > 1, "")
+
+
+def legend_handles(fig: Figure) -> list[Artist]:
+    """Return everything in the panels that has a label."""
+    return [handle for axes in fig.axes for handle in axes.get_legend_handles_labels()[0]]
 
 
 def plain_log(axes: Axes) -> None:

@@ -6,50 +6,35 @@ and at the cell nearest to the README's coefficients, for other alphas.
 """
 
 import matplotlib
-import numpy as np
+import pandas as pd
 from matplotlib.figure import Figure, SubFigure
 
 from aldsgd.plots import style
 from aldsgd.theory.leaders import README, pulls
 from experiments.report.statements import CORES
 from figures.common import figure
-from figures.theory.common import Frames, frames, plain
+from figures.theory.common import GUIDE, Frames, frames, plain, rotating
 
 #: b and c of the coefficients of the README.
 NAMED = pulls(*README)[1:]
 
 
-def nearest(own):
-    """The row of the map closest to the README's coefficients."""
-    return own.loc[((own["best"] - NAMED[0]) ** 2 + (own["degree"] - NAMED[1]) ** 2).idxmin()]
-
-
-def maps(area: SubFigure, rows) -> None:
-    levels = list(dict.fromkeys(rows["level"]))
-    lines = [(core, count) for core in dict.fromkeys(rows["core"]) for count in sorted(rows["graphs"].unique())]
-    grid = area.subplots(len(lines), len(levels), sharex=True, sharey=True, squeeze=False)
-    size = round(1 / np.diff(np.unique(rows["best"])).min())
-    edges = (np.arange(size + 2) - 0.5) / size
+def maps(area: SubFigure, rows: pd.DataFrame) -> None:
+    grid = area.subplots(rows["base"].nunique(), rows["level"].nunique(), sharex=True, sharey=True, squeeze=False)
     colors = matplotlib.colormaps["viridis_r"].with_extremes(over=style.ALERT)
-    for line, (core, count) in zip(grid, lines, strict=True):
-        for axes, level in zip(line, levels, strict=True):
-            own = rows[(rows["core"] == core) & (rows["graphs"] == count) & (rows["alpha_factor"] == 1)
-                       & (rows["level"] == level)]  # fmt: skip
-            cells = np.full((size + 1, size + 1), np.nan)
-            cells[(own["degree"] * size).round().astype(int), (own["best"] * size).round().astype(int)] = own["rate"]
+    ticks = [0, 1] if style.narrow() else [0, 0.5, 1]
+    for line, (base, of_base) in zip(grid, rows[rows["alpha_factor"] == 1].groupby("base"), strict=True):
+        for axes, (level, own) in zip(line, of_base.groupby("level", sort=False), strict=True):
+            cells = own.pivot(index="degree", columns="best", values="rate")
+            cells = cells.mask(cells >= 1 - 1e-5, 2.0)
             # As vectors: an embedded image would not give the same PDF twice.
-            image = axes.pcolormesh(
-                edges, edges, np.where(cells >= 1 - 1e-5, 2.0, cells), cmap=colors, vmin=0.3, vmax=1.0
-            )
-            axes.set_aspect("equal")
+            image = axes.pcolormesh(cells.columns, cells.index, cells, cmap=colors, vmin=0.3, vmax=1.0)
             axes.plot(*NAMED, "*", color="white", markeredgecolor="black", markersize=6)
             axes.grid(False)
-            axes.set(xticks=[0, 1] if style.narrow() else [0, 0.5, 1], yticks=[0, 1] if style.narrow() else [0, 0.5, 1])
+            axes.set(aspect="equal", xticks=ticks, yticks=ticks, title=f"{level} %" if axes in grid[0] else "")
             axes.xaxis.set_major_formatter("{x:g}")
             axes.yaxis.set_major_formatter("{x:g}")
-            if axes in grid[0]:
-                axes.set_title(f"{level} %")
-        line[0].set_ylabel(f"{CORES[core]}{f' ×{count}' if count > 1 else ''}\nc (degree)")
+        line[0].set_ylabel(f"{base}\nc (degree)")
     for axes in grid[-1]:
         axes.set_xlabel("b (loss)")
     where = {"location": "bottom", "aspect": 40} if style.narrow() else {"pad": 0.01}
@@ -57,20 +42,18 @@ def maps(area: SubFigure, rows) -> None:
     bar.outline.set_linewidth(0.5)
 
 
-def alphas(area: SubFigure, rows) -> None:
-    pairs = [(core, count) for core in dict.fromkeys(rows["core"]) for count in sorted(rows["graphs"].unique())]
-    shape = (-(-len(pairs) // 2), 2) if style.narrow() else (1, len(pairs))
+def alphas(area: SubFigure, rows: pd.DataFrame) -> None:
+    bases = rows.groupby("base")
+    shape = (-(-len(bases) // 2), 2) if style.narrow() else (1, len(bases))
     panels = area.subplots(*shape, sharex=True, sharey=True, squeeze=False)
-    for axes, (core, count) in zip(panels.flat, pairs, strict=False):
-        axes.set_title(f"{CORES[core]}{f' ×{count}' if count > 1 else ''}")
-        chosen = rows[(rows["core"] == core) & (rows["graphs"] == count)]
-        for k, level in enumerate(dict.fromkeys(chosen["level"])):
-            own = chosen[chosen["level"] == level].groupby("alpha_factor")
-            x = list(own.groups)
-            axes.plot(x, [nearest(group)["rate"] for _, group in own], **plain(k), label=f"{level} %")
-            axes.plot(x, own["rate"].min(), color=plain(k)["color"], linestyle=":", linewidth=1)
-        axes.axhline(1, color="0.4", linewidth=0.8, linestyle=":")
-        axes.set_ylim(0.1, 1.2)
+    distances = (rows[["best", "degree"]] - NAMED).pow(2).sum(axis=1)
+    for axes, (base, of_base) in zip(panels.flat, bases, strict=False):
+        axes.set(title=base, ylim=(0.1, 1.2))
+        for k, (level, own) in enumerate(of_base.groupby("level", sort=False)):
+            nearest = own[distances[own.index] == distances.min()]
+            axes.plot(nearest["alpha_factor"], nearest["rate"], **plain(k), label=f"{level} %")
+            axes.plot(own.groupby("alpha_factor")["rate"].min(), color=plain(k)["color"], linestyle=":", linewidth=1)
+        axes.axhline(1, **GUIDE)
     for axes in panels[-1]:
         axes.set_xlabel("α / default α")
     for axes in panels[:, 0]:
@@ -82,6 +65,7 @@ def alphas(area: SubFigure, rows) -> None:
 @figure("theory_leader_map", lambda results, _: frames(results, "theory_leader_mixing"))
 def draw(tables: Frames) -> Figure:
     rows = tables["leader_map"]
+    rows = rows.assign(base=rows["core"].map(CORES) + rotating(rows))
     fig = style.empty(6.4 if style.narrow() else 7.2)
     upper, lower = fig.subfigures(2, 1, height_ratios=(1.5, 1) if style.narrow() else (2.6, 1))
     maps(upper, rows)

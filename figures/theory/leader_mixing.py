@@ -5,111 +5,77 @@ leaders, D-PSGD core; (b) how many workers' noise the consensus averages; (c) th
 real runs against that of runs in which the order of losses is random.
 """
 
-from typing import Any
-
 import numpy as np
+import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-from matplotlib.lines import Line2D
 
 from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
 from experiments.report.statements import graph_name
 from figures.common import figure
-from figures.theory.common import LEADERS, Frames, frames, method_look
+from figures.theory.common import GUIDE, LEADERS, Frames, frames, legend_handles, method_look, rotating
 
 
-def cases(rows) -> list[tuple[str, int]]:
-    """Levels on one graph, then on three, in the order of the table."""
-    found = dict.fromkeys((str(level), int(count)) for level, count in zip(rows["level"], rows["graphs"], strict=True))
-    return sorted(found, key=lambda case: case[1])
+def with_names(rows: pd.DataFrame) -> pd.DataFrame:
+    """Name the graphs of each row, and put single graphs before rotating ones."""
+    return rows.assign(name=rows["level"].map(graph_name) + rotating(rows)).sort_values("graphs", kind="stable")
 
 
-def title(case: tuple[str, int]) -> str:
-    level, count = case
-    return f"{graph_name(level)} ×{count}" if count > 1 else graph_name(level)
+def place_graphs(axes: Axes, rows: pd.DataFrame) -> pd.DataFrame:
+    """Give each graph a line of the panel, and return the rows with its height ``y``."""
+    y, names = rows["name"].factorize()
+    axes.set(yticks=range(len(names)), yticklabels=names, ylim=(len(names) - 0.5, -0.5))
+    return rows.assign(y=y)
 
 
-def rows_of(axes: Axes, shown) -> None:
-    axes.set_yticks(range(len(shown)), [title(case) for case in shown])
-    axes.set_ylim(len(shown) - 0.5, -0.5)
+def dots(method: str) -> dict:
+    look = method_look(method)
+    return {"color": look.color, "marker": look.marker, "markersize": 4, "linestyle": "none"}
 
 
-def values(rows, shown, column: str) -> np.ndarray:
-    table = rows.set_index(["level", "graphs"])[column]
-    return np.array([table.get(case, np.nan) for case in shown], dtype=float)
+def decides(axes: Axes, rows: pd.DataFrame) -> None:
+    axes.set(title="(a) contraction rate on D-PSGD", xlabel="contraction rate r")
+    rows, color = place_graphs(axes, rows[rows["core"] == "dpsgd"]), method_look(LEADERS["dpsgd"]).color
+    worst, random = (rows[rows["leaders"] == kind] for kind in ("adversarial", "random ranks"))
+    led, alone = (random[random["coefficients"] == name] for name in ("README", "core alone"))
+    both, lower = worst[worst["high"].notna()], worst[worst["high"].isna()]
+    axes.hlines(both["y"], both["low"], both["high"], color, lw=4, alpha=0.35, label="worst case, both bounds (a)")
+    axes.plot(lower["low"], lower["y"], "|", color=color, mec=color, markersize=7, label="worst case, lower bound (a)")
+    axes.plot(led["one_step"], led["y"], "x", color="0.3", mec="0.3", markersize=4, label="one-step norm (a)")
+    axes.plot(alone["low"], alone["y"], **dots("D-PSGD"), label="D-PSGD without leaders (a)")
+    axes.plot(led["low"], led["y"], **dots(LEADERS["dpsgd"]), label="random leaders on D-PSGD")
+    axes.axvline(1, **GUIDE)
 
 
-def decides(axes: Axes, rows, shown) -> None:
-    axes.set_title("(a) contraction rate on D-PSGD")
-    own = rows[(rows["core"] == "dpsgd") & (rows["leaders"] == "random ranks")]
-    readme, alone = own[own["coefficients"] == "README"], own[own["coefficients"] == "core alone"]
-    worst = rows[rows["leaders"] == "adversarial"]
-    y = np.arange(len(shown))
-    low, high = values(worst, shown, "low"), values(worst, shown, "high")
-    known, color = np.isfinite(high), method_look(LEADERS["dpsgd"]).color
-    axes.hlines(y[known], low[known], high[known], color=color, linewidth=4, alpha=0.35)
-    axes.plot(low[~known], y[~known], "|", color=color, markersize=7, markeredgecolor=color)
-    axes.plot(values(readme, shown, "one_step"), y, "x", color="0.3", markersize=4, markeredgecolor="0.3")
-    for method, own in (("D-PSGD", alone), (LEADERS["dpsgd"], readme)):
-        look = method_look(method)
-        axes.plot(values(own, shown, "low"), y, look.marker, color=look.color, markersize=4)
-    axes.axvline(1, color="0.4", linewidth=0.8, linestyle=":")
-    axes.set_xlabel("contraction rate r")
-    rows_of(axes, shown)
+def averaged(axes: Axes, led: pd.DataFrame) -> None:
+    axes.set(title="(b) effective number of workers", xlabel="workers (of 8)", xlim=(0, 8.6))
+    axes.set_ylabel("graph (×3: three rotating graphs)")
+    led = place_graphs(axes, led[led["level"].str[0].str.isdigit()])
+    for core, offset, label in (("dpsgd", -0.15, None), ("matcha", 0.15, "random leaders on MATCHA (b, c)")):
+        own = led[led["core"] == core]
+        axes.plot(own["averaged"], own["y"] + offset, **dots(LEADERS[core]), label=label)
+    axes.axvline(8, **GUIDE)
 
 
-def averaged(axes: Axes, rows, shown) -> None:
-    axes.set_title("(b) effective number of workers")
-    own = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
-    for (core, method), up in zip(LEADERS.items(), (-0.15, 0.15), strict=True):
-        look = method_look(method)
-        axes.plot(values(own[own["core"] == core], shown, "averaged"), np.arange(len(shown)) + up, linestyle="none",
-                  marker=look.marker, color=look.color, markersize=4)  # fmt: skip
-    axes.axvline(8, color="0.4", linewidth=0.8, linestyle=":")
-    axes.set(xlabel="workers (of 8)", xlim=(0, 8.6), ylabel="graph (×3: three rotating graphs)")
-    rows_of(axes, shown)
-
-
-def observed(axes: Axes, rows, runs) -> None:
-    axes.set_title("(c) real runs and random leaders")
-    readme = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
-    for core, method in LEADERS.items():
-        own = runs[runs["core"] == core]
-        look = method_look(method)
-        for (level, count), group in own.groupby(["level", "graphs"], sort=False):
-            if "random_rate" in group:
-                model = group["random_rate"].mean()
-            else:  # earlier tables have the rate in mean square alone, which a single run seldom reaches
-                model = values(readme[readme["core"] == core], [(level, count)], "low")[0]
-            rate = mean_interval(group["rate"])
-            axes.errorbar(model, rate.mean, np.nan_to_num(rate.half_width), color=look.color, marker=look.marker,
-                          markersize=look.markersize, linewidth=0.8, capsize=2)  # fmt: skip
-            axes.annotate(title((level, count)), (model, rate.mean), (4, -8), textcoords="offset points",
-                          fontsize=style.small(), color="0.3")  # fmt: skip
-    ends = (0.3, 1.0)
-    axes.plot(ends, ends, color="0.4", linewidth=0.8, linestyle=":", zorder=0)
-    axes.set(xlabel="r with random leaders", ylabel="r in real training")
+def observed(axes: Axes, led: pd.DataFrame, runs: pd.DataFrame) -> None:
+    axes.set(title="(c) real runs and random leaders", xlabel="r with random leaders", ylabel="r in real training")
+    if "random_rate" not in runs:  # earlier tables have the rate in mean square alone, which one run seldom reaches
+        runs = runs.merge(led[["core", "name"]].assign(random_rate=led["low"]))
+    for (core, name), own in runs.groupby(["core", "name"], sort=False):
+        model, rate, look = own["random_rate"].mean(), mean_interval(own["rate"]), method_look(LEADERS[core])
+        axes.errorbar(model, rate.mean, np.nan_to_num(rate.half_width), **look._asdict(), linewidth=0.8, capsize=2)
+        axes.annotate(name, (model, rate.mean), (4, -8), textcoords="offset points", size=style.small(), color="0.3")
+    axes.plot((0.3, 1.0), (0.3, 1.0), **GUIDE, zorder=0)
 
 
 @figure("theory_leader_mixing", frames)
 def draw(tables: Frames) -> Figure:
-    rows = tables["leader_mixing"]
-    shown = cases(rows[rows["core"] == "dpsgd"])
+    rows = with_names(tables["leader_mixing"])
+    led = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     fig, ((left, middle, right),) = style.grid(1, 3, 3.1, 2.0)
-    decides(left, rows, shown)
-    averaged(middle, rows, [case for case in shown if case[0][0].isdigit()])
-    observed(right, rows, tables["leader_runs"])
-    looks = {method: method_look(method) for method in ("D-PSGD", *LEADERS.values())}
-    shared: dict[str, Any] = {"linestyle": "none", "markersize": 4.5}
-    worst = looks[LEADERS["dpsgd"]].color
-    handles = [
-        Line2D([], [], color=worst, linewidth=4, alpha=0.35, label="worst case, both bounds (a)"),
-        Line2D([], [], color=worst, marker="|", markeredgecolor=worst, label="worst case, lower bound (a)", **shared),
-        Line2D([], [], color="0.3", marker="x", markeredgecolor="0.3", label="one-step norm (a)", **shared),
-    ]
-    names = ("D-PSGD without leaders (a)", "random leaders on D-PSGD", "random leaders on MATCHA (b, c)")
-    handles += [Line2D([], [], color=look.color, marker=look.marker, label=name, **shared)
-                for look, name in zip(looks.values(), names, strict=True)]  # fmt: skip
-    style.key(fig, handles, 3)
+    decides(left, rows)
+    averaged(middle, led)
+    observed(right, led, with_names(tables["leader_runs"]))
+    style.key(fig, legend_handles(fig), 3)
     return fig

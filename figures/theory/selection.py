@@ -15,7 +15,7 @@ from matplotlib.lines import Line2D
 from aldsgd.plots import style
 from aldsgd.support.statistics import mean_interval
 from figures.common import figure
-from figures.theory.common import COLORS, Frames, frames, method_look, ticks_at
+from figures.theory.common import COLORS, GUIDE, Frames, frames, method_look, ticks_at
 
 #: What the tables call a method -> what comparisons call it.
 SHOWN = {
@@ -58,7 +58,7 @@ def share(axes: Axes, points: pd.DataFrame) -> None:
     axes.set_title("(b) minimum of the loss: 0, of the mixture: 1")
     axes.set(xscale="log", xlabel="learning rate", ylabel="relative bias")
     for level in (0, 1):
-        axes.axhline(level, color="0.4", linewidth=0.8, linestyle=":")
+        axes.axhline(level, **GUIDE)
     for place, graph in enumerate(dict.fromkeys(points["graph"])):
         for k, method in enumerate(SHOWN):
             own = points[(points["graph"] == graph) & (points["method"] == method)]

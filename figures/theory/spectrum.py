@@ -12,7 +12,7 @@ from matplotlib.figure import Figure
 from aldsgd.plots import style
 from experiments.report.statements import CORES, graph_name
 from figures.common import figure
-from figures.theory.common import Frames, frames, method_look, plain
+from figures.theory.common import GUIDE, Frames, frames, legend_handles, method_look, plain
 
 SHOWN = ("paper:100", "paper:69.2", "paper:53.8", "matcha:1", "matcha:3", "ring")
 SCHEDULES = (
@@ -41,7 +41,7 @@ def budgets(axes: Axes, rows) -> None:
     axes.set(title="(a) MATCHA's ρ by budget", xlabel="budget", ylabel=r"$\rho$")
     for k, graph in enumerate(graph for graph in SHOWN if (rows["graph"] == graph).any()):
         own = rows[rows["graph"] == graph].sort_values("budget")
-        axes.plot(own["budget"], own["rho"], **plain(k), label=graph_name(graph))
+        axes.plot(own["budget"], own["rho"], **plain(k), label=f"{graph_name(graph)} (a)")
 
 
 def schedules(axes: Axes, rows) -> None:
@@ -57,9 +57,9 @@ def schedules(axes: Axes, rows) -> None:
         own = own.set_index("graph").reindex(levels)
         axes.plot(
             np.arange(len(levels)) + (k - 2) * 0.14, own["rho"], color=color, marker=marker, linestyle="none",
-            markersize=4.5, fillstyle="full" if count > 1 else "none", markeredgecolor=color, label=label,
+            markersize=4.5, fillstyle="full" if count > 1 else "none", markeredgecolor=color, label=f"{label} (b)",
         )  # fmt: skip
-    axes.axhline(1, color="0.4", linewidth=0.8, linestyle=":")
+    axes.axhline(1, **GUIDE)
     axes.set_ylim(top=1.05)
 
 
@@ -69,7 +69,7 @@ def neighbours(axes: Axes, rows) -> None:
     axes.set(xlabel=r"$\rho$", ylabel="effective neighbours (decay 0.9)")
     for k, workers in enumerate(sorted(own["workers"].unique())):
         group = own[own["workers"] == workers]
-        axes.plot(group["rho"], group["neighbours"], linestyle="none", **plain(k), label=f"n = {workers}")
+        axes.plot(group["rho"], group["neighbours"], linestyle="none", **plain(k), label=f"n = {workers} (c)")
         for _, row in group.iterrows():
             offset = OFFSETS.get(row["graph"], (4, -2))
             axes.annotate(graph_name(row["graph"]), (row["rho"], row["neighbours"]), offset, textcoords="offset points",
@@ -83,10 +83,5 @@ def draw(tables: Frames) -> Figure:
     budgets(left, tables["spectrum_budgets"])
     schedules(middle, tables["spectrum_schedules"])
     neighbours(right, tables["spectrum_schedules"])
-    handles = []
-    for axes, letter in ((left, "a"), (middle, "b"), (right, "c")):
-        for handle in axes.get_legend_handles_labels()[0]:
-            handle.set_label(f"{handle.get_label()} ({letter})")
-            handles.append(handle)
-    style.key(fig, handles, 5, handlelength=1.8)
+    style.key(fig, legend_handles(fig), 5, handlelength=1.8)
     return fig

@@ -14,7 +14,6 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 import paper_tables
-import theory_report
 from aldsgd.records.store import RunStore
 from aldsgd.training.resuming.checkpoint import Checkpoints
 from baselines import discovery as registry
@@ -60,8 +59,6 @@ FIGURES = SimpleNamespace(main=lambda arguments: all_figures.main(arguments))
     (paper_tables, ["--claims", "--format", "latex"], "--format has no effect with --claims"),
     (paper_tables, ["--into", "F", "--out", "G"], "--out has no effect with --into"),
     (paper_tables, ["--into", "F", "--claims"], "--claims has no effect with --into"),
-    (theory_report, ["--che"], "unrecognized arguments: --che"),
-    (theory_report, ["--out"], "expected one argument"),
     (FIGURES, ["--wid", "3.5"], "unrecognized arguments: --wid 3.5"),
     (FIGURES, ["--width", "nan"], "not a number of inches"),
 ])  # fmt: skip

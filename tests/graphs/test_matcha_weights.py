@@ -16,12 +16,12 @@ from aldsgd.graphs import weights as mixing
 from aldsgd.graphs.weights import (
     equal_weight_alpha,
     expected_matcha,
-    gossip_matrix,
     matcha_rho,
     matcha_weights,
-    rho,
 )
 from aldsgd.support.errors import ConfigError
+from aldsgd.theory.mixing import GossipStep
+from aldsgd.theory.spectra import period_contraction
 from tests.helpers.graph_cases import LEVELS, TWO_ISLANDS, simple_graphs
 
 
@@ -133,9 +133,12 @@ def test_matcha_beats_uniform_probabilities_where_it_can():
     p = matcha_weights(graph, 0.5).probabilities
     assert lambda_2(graph, p) > 1.1 * lambda_2(graph, [0.5] * 5)
     half = matcha_weights(paper_graph(100), 0.5)
-    assert half.rho < rho(gossip_matrix(paper_graph(100), equal_weight_alpha(paper_graph(100).laplacian))), (
-        "the claim of MATCHA: on this graph half of the communication mixes as fast"
-    )
+    assert (
+        half.rho
+        < period_contraction(GossipStep(paper_graph(100), equal_weight_alpha(paper_graph(100).laplacian)).gossip)[
+            "norm"
+        ]
+    ), "the claim of MATCHA: on this graph half of the communication mixes as fast"
 
 
 def test_matcha_probabilities_closed_form():
@@ -164,7 +167,7 @@ def test_matcha_at_budget_one_is_dpsgd(graph):
     found = matcha_weights(graph, 1)
     assert found.probabilities == (1.0,) * len(graph.matchings)
     assert found.alpha == equal_weight_alpha(graph.laplacian)
-    assert found.rho == pytest.approx(rho(gossip_matrix(graph, found.alpha)), abs=1e-12)
+    assert found.rho == pytest.approx(period_contraction(GossipStep(graph, found.alpha).gossip)["norm"], abs=1e-12)
     assert found.alpha == pytest.approx(reference_alpha(graph, found.probabilities).x, abs=1e-6)
 
 

@@ -9,12 +9,12 @@ from aldsgd.graphs import Topology, complete, paper_graph, ring, star
 from aldsgd.graphs import weights as mixing
 from aldsgd.graphs.weights import (
     equal_weight_alpha,
-    gossip_matrix,
     matcha_weights,
     metropolis_matrix,
-    rho,
 )
 from aldsgd.support.errors import ConfigError
+from aldsgd.theory.mixing import GossipStep
+from aldsgd.theory.spectra import period_contraction
 from tests.helpers.graph_cases import LEVELS, simple_graphs
 
 # Fixed matrices
@@ -24,7 +24,7 @@ from tests.helpers.graph_cases import LEVELS, simple_graphs
 @settings(max_examples=100, deadline=None)
 def test_sums_and_symmetry(graph, alpha):
     topology = Topology.from_edges(*graph)
-    for w in (gossip_matrix(topology, alpha), metropolis_matrix(topology)):
+    for w in (GossipStep(topology, alpha).gossip, metropolis_matrix(topology)):
         assert np.array_equal(w, w.T)
         assert np.allclose(w.sum(axis=0), 1, rtol=0, atol=1e-12)
         assert np.allclose(w.sum(axis=1), 1, rtol=0, atol=1e-12)
@@ -38,13 +38,13 @@ def test_sums_and_symmetry(graph, alpha):
 def test_rho_is_below_one_exactly_on_connected_graphs(graph):
     topology = Topology.from_edges(*graph)
     matrices = [metropolis_matrix(topology)]
-    matrices += [gossip_matrix(topology, equal_weight_alpha(topology.laplacian, rule)) for rule in mixing.RULES]
+    matrices += [GossipStep(topology, equal_weight_alpha(topology.laplacian, rule)).gossip for rule in mixing.RULES]
     for w in matrices:
         if topology.is_connected:
-            assert rho(w) < 1 - 1e-4
+            assert period_contraction(w)["norm"] < 1 - 1e-4
             assert np.allclose(np.linalg.matrix_power(w, 2000), 1 / topology.n, atol=1e-3)
         else:
-            assert abs(rho(w) - 1) < 1e-12
+            assert abs(period_contraction(w)["norm"] - 1) < 1e-12
 
 
 @given(simple_graphs(most=8))
@@ -53,9 +53,9 @@ def test_equal_weight_alpha_is_the_best_one(graph):
     topology = Topology.from_edges(*graph)
     assume(topology.is_connected and topology.n > 1)
     best = equal_weight_alpha(topology.laplacian)
-    smallest = rho(gossip_matrix(topology, best))
+    smallest = period_contraction(GossipStep(topology, best).gossip)["norm"]
     for factor in (0.5, 0.9, 0.999, 1.001, 1.1, 1.5):
-        assert rho(gossip_matrix(topology, factor * best)) >= smallest - 1e-12
+        assert period_contraction(GossipStep(topology, factor * best).gossip)["norm"] >= smallest - 1e-12
 
 
 @pytest.mark.parametrize("n", [3, 4, 8, 11])
@@ -64,45 +64,47 @@ def test_ring_closed_form(n):
     spectrum = sorted(2 - 2 * np.cos(2 * np.pi * k / n) for k in range(n))
     alpha = 2 / (spectrum[1] + spectrum[-1])
     assert equal_weight_alpha(ring(n).laplacian) == pytest.approx(alpha, abs=1e-12)
-    assert rho(gossip_matrix(ring(n), alpha)) == pytest.approx((1 - alpha * spectrum[1]) ** 2, abs=1e-12)
+    assert period_contraction(GossipStep(ring(n), alpha).gossip)["norm"] == pytest.approx(
+        (1 - alpha * spectrum[1]) ** 2, abs=1e-12
+    )
     # Metropolis on a ring is 1/3 everywhere: eigenvalues (1 + 2 cos) / 3.
     expected = max(((1 + 2 * np.cos(2 * np.pi * k / n)) / 3) ** 2 for k in range(1, n))
-    assert rho(metropolis_matrix(ring(n))) == pytest.approx(expected, abs=1e-12)
+    assert period_contraction(metropolis_matrix(ring(n)))["norm"] == pytest.approx(expected, abs=1e-12)
 
 
 @pytest.mark.parametrize("n", [2, 5, 8])
 def test_complete_closed_form(n):
     assert equal_weight_alpha(complete(n).laplacian) == pytest.approx(1 / n, abs=1e-12)
-    for w in (gossip_matrix(complete(n), 1 / n), metropolis_matrix(complete(n))):
+    for w in (GossipStep(complete(n), 1 / n).gossip, metropolis_matrix(complete(n))):
         assert np.allclose(w, 1 / n, rtol=0, atol=1e-15)
-        assert rho(w) < 1e-12
+        assert period_contraction(w)["norm"] < 1e-12
 
 
 def test_star_closed_form():
     # Eigenvalues 0, 1 (n - 2 times), n.
     assert equal_weight_alpha(star(9).laplacian) == pytest.approx(2 / 10, abs=1e-12)
-    assert rho(gossip_matrix(star(9), 0.2)) == pytest.approx(0.64, abs=1e-12)
+    assert period_contraction(GossipStep(star(9), 0.2).gossip)["norm"] == pytest.approx(0.64, abs=1e-12)
     # Metropolis takes the larger degree of a link: the middle worker's 8.
     assert np.allclose(metropolis_matrix(star(9)).diagonal(), [1 / 9] + [8 / 9] * 8, rtol=0, atol=1e-12)
 
 
 def test_rho_of_a_matrix_that_is_not_symmetric():
     w = np.array([[0.5, 0.5, 0], [0, 0.5, 0.5], [0.5, 0, 0.5]])
-    assert rho(w) == pytest.approx(np.linalg.svd(w - 1 / 3)[1][0] ** 2, abs=1e-12)
+    assert period_contraction(w)["norm"] == pytest.approx(np.linalg.svd(w - 1 / 3)[1][0] ** 2, abs=1e-12)
 
 
 def test_papers_alpha_and_negative_diagonal():
     graph = paper_graph(100)
-    w = gossip_matrix(graph, equal_weight_alpha(graph.laplacian, "released"))
+    w = GossipStep(graph, equal_weight_alpha(graph.laplacian, "released")).gossip
     assert w.diagonal().min() == pytest.approx(-0.43, abs=0.005)
     sparse = paper_graph(38.5)
     assert equal_weight_alpha(sparse.laplacian, "released") == pytest.approx(0.536, abs=0.0005)
     assert equal_weight_alpha(sparse.laplacian) == pytest.approx(0.5, abs=1e-12)
     # The artefact of the released rule: an eigenvalue -1, so workers of one component swap for ever.
-    assert np.linalg.eigvalsh(gossip_matrix(sparse, equal_weight_alpha(sparse.laplacian, "released")))[
+    assert np.linalg.eigvalsh(GossipStep(sparse, equal_weight_alpha(sparse.laplacian, "released")).gossip)[
         0
     ] == pytest.approx(-1)
-    inside = np.linalg.eigvalsh(gossip_matrix(sparse, 0.5))
+    inside = np.linalg.eigvalsh(GossipStep(sparse, 0.5).gossip)
     assert (inside[0] > -0.9, np.sum(inside > 1 - 1e-9)) == (True, 3)
 
 

@@ -1,13 +1,13 @@
 """One step of a method on plain tensors, for tests: the skeleton without data, models or a trainer."""
 
-from itertools import islice
 from types import SimpleNamespace
 
 import numpy as np
+import torch
 
 from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
-from aldsgd.theory.gossip import states
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 
@@ -35,9 +35,13 @@ def take(algorithm, t, network, models, gradients, lr, losses, state=None, local
 
 def matrices(algorithm, steps: int) -> list[np.ndarray]:
     """W_t (n, n) for t = 0, ..., steps - 1, of a method without leaders: what each step makes of the identity."""
-
-    def anew(x):
-        x[:] = np.eye(len(x))
-        return np.zeros(len(x)), np.zeros_like(x)
-
-    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, anew), steps))
+    n, found = algorithm.n, []
+    x, network = torch.eye(n + algorithm.centres, n, dtype=torch.float64), LocalNetwork(n, centres=algorithm.centres)
+    x[n:] = 1 / n
+    state, local = state_of(algorithm, x), rule(x, network, 1.0, weight_decay=0.0)
+    for t in range(steps):
+        state.x[:n] = torch.eye(n)
+        take(algorithm, t, network, x, x.new_zeros(n, n), 1.0, x.new_zeros(n), state, local)
+        local.next()
+        found.append(state.x[:n].numpy().copy())
+    return found

@@ -8,7 +8,6 @@ import torch
 
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.graphs.links import LINKS, AllReduce, Arcs, Broadcast, Link, Pairs, Reduce
-from aldsgd.graphs.weights import gossip_matrix, rho
 from aldsgd.method.step import ALONE, Exchange, Gossip, Meter, Step, costs
 from aldsgd.network.one_process import (
     BLOCK,
@@ -20,6 +19,8 @@ from aldsgd.network.one_process import (
     square_distance,
 )
 from aldsgd.support.errors import ConfigError
+from aldsgd.theory.mixing import GossipStep
+from aldsgd.theory.spectra import period_contraction
 from baselines.dpsgd import DPSGD
 from experiments.running.configuration import RunConfig, linked
 from tests.helpers.stepping import take
@@ -76,7 +77,7 @@ def test_average_is_J_and_the_records_agree_with_it():
 def test_gossip_approaches_J_at_least_as_fast_as_rho_says():
     graph = paper_graph(100)
     network, algorithm = LocalNetwork(8), DPSGD(graph)
-    shrink = rho(gossip_matrix(graph, algorithm.alphas[0]))
+    shrink = period_contraction(GossipStep(graph, algorithm.alphas[0]).gossip)["norm"]
     models = torch.randn(8, 4, dtype=torch.float64, generator=torch.Generator().manual_seed(0))
     mean, start = models.mean(dim=0), square_distance(models, models.mean(dim=0)).item()
     for t in range(60):

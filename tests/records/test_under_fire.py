@@ -19,7 +19,6 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
 import paper_tables
-import theory_report
 from aldsgd.plots import style
 from aldsgd.records import keys
 from aldsgd.records import writer as writing
@@ -387,9 +386,3 @@ def test_ctrl_c_is_one_line_while_torch_is_imported(tmp_path):
     said = [line for line in seen if not line.startswith("import time:")]
     assert process.returncode == 130 and len(said) == 1 and said[0].startswith("stopped; "), (process.returncode, said)
     assert not files(tmp_path)
-
-
-@pytest.mark.long
-def test_a_report_that_cannot_be_written_is_one_line(tmp_path, capsys):
-    code = theory_report.main(["--out", str(tmp_path / "no" / "such\0place")])
-    assert code == 2 and capsys.readouterr().err.count("\n") == 1

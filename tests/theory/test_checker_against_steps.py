@@ -16,13 +16,13 @@ from aldsgd.graphs import paper_graph, ring, schedules
 from aldsgd.graphs.links import Arcs
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.step import Given
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.theory import led_matrices, short_training, timeline
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.description import describe
-from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.setting import Setting
-from aldsgd.training.settings import Settings
 from experiments.running.configuration import RunConfig
+from tests.helpers.stepping import rule, state_of, take
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
 WORKERS, EPOCHS, STEPS_PER_EPOCH, LR = 4, 2, 391, 0.002
@@ -71,14 +71,15 @@ def small_samples(monkeypatch):
 def run(method, x, gradients_at):
     """Yield t before each step and after the last, so that the caller can read and set the models x."""
     generator = torch.Generator().manual_seed(0)
-    stepper = BareStepper(method, x, Settings(lr=LR, weight_decay=0.0))
-    stepper.local.again = lambda: gradients_at(x[:WORKERS])
-    stepper.state.receiver = lambda workers, _: torch.rand(len(workers), generator=generator, dtype=x.dtype)
+    network, state = LocalNetwork(method.n, centres=method.centres), state_of(method, x)
+    local = rule(x[: method.n], network, LR, weight_decay=0.0)
+    local.again = lambda: gradients_at(x[:WORKERS])
+    state.receiver = lambda workers, _: torch.rand(len(workers), generator=generator, dtype=x.dtype)
     for t in range(STEPS):
         yield t
-        stepper.local.acting = None if (acting := method.step(t).acting) is None else list(acting)
-        stepper.state.second = losses = torch.rand(WORKERS, generator=generator, dtype=x.dtype)
-        stepper(t, losses, gradients_at(x[:WORKERS]))
+        local.acting = None if (acting := method.step(t).acting) is None else list(acting)
+        state.second = losses = torch.rand(WORKERS, generator=generator, dtype=x.dtype)
+        take(method, t, network, x, gradients_at(x[:WORKERS]), LR, losses, state, local)
     yield STEPS
 
 
@@ -342,13 +343,14 @@ SUBJECTS = {
 def real_steps(method, times, losses=ORDERS):
     """Return what each step makes of the identity for each vector of losses, (times, losses, n, n)."""
     x = torch.eye(WORKERS, dtype=torch.float64)
-    stepper = BareStepper(method, x, Settings(lr=LR, weight_decay=0.0))
+    network, state = LocalNetwork(method.n, centres=method.centres), state_of(method, x)
+    local = rule(x[: method.n], network, LR, weight_decay=0.0)
 
     def matrix(t, losses):
         x.copy_(torch.eye(WORKERS))
         for name in method.state:
-            getattr(stepper.state, name).zero_()
-        stepper(t, torch.tensor(losses), torch.zeros_like(x))
+            getattr(state, name).zero_()
+        take(method, t, network, x, torch.zeros_like(x), LR, torch.tensor(losses), state, local)
         return x.numpy().copy()
 
     return np.array([[matrix(t, each) for each in losses] for t in times])

@@ -14,18 +14,18 @@ from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError
 from aldsgd.al_dsgd import Averaging
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.method.step import Gossip
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support import progress
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.contraction import Contraction
 from aldsgd.theory.description import as_columns, describe, method_title
-from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
-from aldsgd.training.settings import Settings
 from experiments.check_assumptions import main
 from experiments.shared import theory_common
+from tests.helpers.stepping import rule, state_of, take
 
 pytestmark = [pytest.mark.filterwarnings("ignore:assumed"), pytest.mark.filterwarnings("ignore:.*is more than 1")]
 RING = {"graph": "ring", "workers": 5, "steps": 4096}
@@ -87,11 +87,12 @@ def simulate(method, steps=300):
     """Return the growth of the consensus distance per step, and the largest move of the mean, without gradients."""
     torch.manual_seed(0)
     x = torch.randn(method.n, 3, dtype=torch.float64)
-    step, growth, moves = BareStepper(method, x, Settings(lr=0.4, weight_decay=0.0)), [], []
+    network, state, growth, moves = LocalNetwork(method.n), state_of(method, x), [], []
+    local = rule(x, network, 0.4, weight_decay=0.0)
     for t in range(steps):
         x -= x.mean(dim=0)
         x /= x.norm()
-        step(t, torch.rand(method.n, dtype=x.dtype), torch.zeros_like(x))
+        take(method, t, network, x, torch.zeros_like(x), 0.4, torch.rand(method.n, dtype=x.dtype), state, local)
         moves.append(float(x.mean(dim=0).norm()))
         growth.append(float((x - x.mean(dim=0)).square().sum()))
     return np.exp(np.log(growth[steps // 6 :]).mean()), max(moves)

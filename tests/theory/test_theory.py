@@ -21,7 +21,7 @@ from aldsgd.graphs import (
     ring,
     star,
 )  # fmt: skip
-from aldsgd.graphs.weights import equal_weight_alpha, gossip_matrix, matcha_weights, metropolis_matrix, rho
+from aldsgd.graphs.weights import equal_weight_alpha, matcha_weights, metropolis_matrix
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import bounds, spectra
 from aldsgd.theory.leaders import (
@@ -31,7 +31,7 @@ from aldsgd.theory.leaders import (
     operator,
     step_terms,
 )  # fmt: skip
-from aldsgd.theory.mixing import base_schedule
+from aldsgd.theory.mixing import GossipStep, base_schedule
 from aldsgd.theory.orders import CORE, Leading, led_rate, period_moments
 from aldsgd.theory.quadratics import exact_trajectory
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
@@ -51,9 +51,9 @@ def test_spectra_in_closed_form(n):
 def test_rho_of_the_even_ring(n):
     low = 2 - 2 * math.cos(2 * math.pi / n)
     expected = ((4 - low) / (4 + low)) ** 2
-    w = gossip_matrix(ring(n), equal_weight_alpha(ring(n).laplacian))
+    w = GossipStep(ring(n), equal_weight_alpha(ring(n).laplacian)).gossip
     assert spectra.fastest_rho(spectra.spectrum(ring(n))) == pytest.approx(expected)
-    assert rho(w) == pytest.approx(expected)
+    assert spectra.period_contraction(w)["norm"] == pytest.approx(expected)
     assert spectra.period_contraction([w])["radius"] == pytest.approx(expected)
     assert spectra.period_contraction([w] * 3)["norm"] == pytest.approx(expected**3)
 
@@ -61,7 +61,9 @@ def test_rho_of_the_even_ring(n):
 def test_no_alpha_beats_the_best_one():
     graph = erdos_renyi(9, 0.5, seed=3)
     best = spectra.fastest_rho(spectra.spectrum(graph))
-    tried = [rho(gossip_matrix(graph, alpha)) for alpha in np.linspace(0.01, 0.6, 300)]
+    tried = [
+        spectra.period_contraction(GossipStep(graph, alpha).gossip)["norm"] for alpha in np.linspace(0.01, 0.6, 300)
+    ]
     assert best <= min(tried) + 1e-12 and min(tried) == pytest.approx(best, abs=5e-3)
 
 
@@ -110,7 +112,7 @@ def test_schedules_are_those_of_the_methods(count, order):
 
 def test_the_released_order_agrees_over_an_epoch():
     graphs = paper_set(38.5)
-    b, a, _, c, _ = (gossip_matrix(graphs[i], equal_weight_alpha(graphs[i].laplacian)) for i in (1, 0, 1, 2, 1))
+    b, a, _, c, _ = (GossipStep(graphs[i], equal_weight_alpha(graphs[i].laplacian)).gossip for i in (1, 0, 1, 2, 1))
     radius = abs(np.linalg.eigvals(b @ c @ b @ a @ b - 1 / 8)).max()
     assert led_rate(dpsgd_schedule(graphs, Rotation(3, "released", 5)), CORE) == pytest.approx(radius ** (2 / 5))
     long = dpsgd_schedule(graphs, Rotation(3, "released", 3000))  # whose product is below any float
@@ -159,7 +161,7 @@ def test_products_of_a_period_are_in_the_order_of_time():
 
 
 def test_finite_time_averaging_is_seen():
-    halves = [gossip_matrix(Topology(4, (matching,)), 0.5) for matching in (((0, 1), (2, 3)), ((0, 2), (1, 3)))]
+    halves = [GossipStep(Topology(4, (matching,)), 0.5).gossip for matching in (((0, 1), (2, 3)), ((0, 2), (1, 3)))]
     assert spectra.period_contraction(halves)["norm"] == pytest.approx(0, abs=1e-30)
 
 
@@ -178,7 +180,7 @@ def test_effective_neighbours(decay):
 
 
 def test_variance_that_grows_without_end_is_not_a_number():
-    w = gossip_matrix(ring(4), 0.9)
+    w = GossipStep(ring(4), 0.9).gossip
     assert math.isnan(spectra.effective_neighbours(np.kron(w, w), 0.9))
 
 

@@ -12,7 +12,7 @@ from aldsgd.graphs import Topology, complete, erdos_renyi, paper_graph, paper_se
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory import adversary, leaders, mixing
+from aldsgd.theory import adversary, consensus, leaders, mixing
 from aldsgd.theory.spectra import disagreement_basis, disagreement_part, fastest_rho, spectrum
 from baselines.discovery import METHODS
 from baselines.dpsgd import DPSGD
@@ -146,7 +146,7 @@ def test_without_leaders_the_radius_is_rho():
         small = leaders.compress(moment)
         rho = fastest_rho(spectrum(graph))
         assert leaders.mean_square_radius([leaders.operator(small)]) == pytest.approx(rho)
-        assert leaders.one_step_norm(small) == pytest.approx(rho)
+        assert leaders.period_norm([leaders.operator(small)]) == pytest.approx(rho)
         assert leaders.period_norm([leaders.operator(small)] * 2) == pytest.approx(rho**2)
         assert leaders.influence([leaders.operator(moment)]) == pytest.approx(1 / 8)
         assert leaders.column_moments(moment, leaders.mean_matrix(step, (1, 0, 0))) == {"column_rms": 0, "drift": 0}
@@ -155,7 +155,7 @@ def test_without_leaders_the_radius_is_rho():
 def test_a_one_step_norm_above_one_can_contract():
     (step,) = leaders.dpsgd_schedule([paper_graph(53.8)])
     small = leaders.compress(leaders.combine(leaders.step_terms(step), step.alpha, WEIGHTS))
-    assert leaders.one_step_norm(small) > 1 > leaders.mean_square_radius([leaders.operator(small)])
+    assert leaders.period_norm([leaders.operator(small)]) > 1 > leaders.mean_square_radius([leaders.operator(small)])
 
 
 def test_influence_on_the_complete_graph_by_hand():
@@ -209,7 +209,7 @@ def test_adversarial_bounds_enclose_what_adversaries_can_play():
     matrices = step.reachable_matrices(WEIGHTS, orders)
     low = max(adversary.fixed_order_rate(matrices), adversary.greedy_rate([matrices]))
     high = adversary.ellipsoid_rate([matrices], tolerance=0.05)
-    assert low <= high < 1 < adversary.worst_one_step(matrices)
+    assert low <= high < 1 < consensus.one_step_factor(matrices)
     rng = np.random.default_rng(0)
     parts = np.stack([disagreement_part(matrix) for matrix in matrices])
     product = np.eye(7)

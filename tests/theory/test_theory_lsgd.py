@@ -14,7 +14,7 @@ LANDSCAPES = {"tilted": wells(0.2), "equal": wells(0.0), "egg box": egg_box(), "
 
 
 @pytest.mark.parametrize("name", LANDSCAPES)
-def test_gradients_are_those_of_the_values_and_the_saddle_is_one(name):
+def test_gradients_are_those_of_the_values(name):
     landscape, rng = LANDSCAPES[name], np.random.default_rng(0)
     x = landscape.starts(rng, 20, 3)
     for k in range(x.shape[-1]):
@@ -22,17 +22,18 @@ def test_gradients_are_those_of_the_values_and_the_saddle_is_one(name):
         e[k] = 1e-5
         slope = (landscape.value(x + e) - landscape.value(x - e)) / 2e-5
         np.testing.assert_allclose(landscape.gradient(x)[..., k], slope, rtol=1e-6, atol=1e-8)
-    assert np.abs(landscape.gradient(landscape.saddle)).max() < 1e-12
-    assert landscape.value(landscape.saddle) > landscape.minimum
     assert landscape.value(x).min() >= landscape.minimum - 1e-12
     free = descend(landscape, "no exchange", 0.0, x, 0.05, 4000)
     assert free.rested.all() and landscape.value(free.x).min() == pytest.approx(landscape.minimum, abs=1e-9)
 
 
-def test_a_saddle_has_a_way_down():
-    for landscape in LANDSCAPES.values():
-        beside = landscape.saddle + 1e-3 * np.random.default_rng(0).standard_normal((200, len(landscape.saddle)))
-        assert landscape.value(beside).min() < landscape.value(landscape.saddle)
+@pytest.mark.parametrize("name", ["equal", "factorisation"])
+def test_mirrored_starts_lie_around_a_saddle_with_a_way_down(name):
+    landscape = LANDSCAPES[name]
+    saddle = np.zeros(landscape.dimensions)
+    assert np.abs(landscape.gradient(saddle)).max() < 1e-12
+    beside = 1e-3 * np.random.default_rng(0).standard_normal((200, len(saddle)))
+    assert landscape.minimum < landscape.value(beside).min() < landscape.value(saddle)
 
 
 class Shared(Problem):

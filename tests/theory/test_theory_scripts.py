@@ -7,9 +7,10 @@ import json
 import math
 import os
 import re
+import shutil
 import subprocess
 import sys
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -81,7 +82,7 @@ def no_work(monkeypatch, script):
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory):
-    """Every table at preset smoke or smaller, with a custom graph. Other tests check what needs long runs."""
+    """Every table at preset smoke or smaller. Other tests check what needs long runs."""
     folder = tmp_path_factory.mktemp("results")
     with pytest.MonkeyPatch.context() as monkeypatch:
         monkeypatch.setattr(SCRIPTS["theory_leader_mixing"], "ellipsoid_rate", partial(ellipsoid_rate, tolerance=0.1))
@@ -89,8 +90,7 @@ def results(tmp_path_factory):
             monkeypatch.setitem(SCRIPTS[script].ETAS, "smoke", (0.4, 0.2))
         for script in SCRIPTS:
             seeds = [] if script == "theory_spectrum" else ["--seeds", *range(1 if script in ONE_SEED else 2)]
-            own = ["--graph", OWN] if script == "theory_leader_mixing" else []
-            call(monkeypatch, script, "--results", folder, *seeds, *own)
+            call(monkeypatch, script, "--results", folder, *seeds)
     return folder
 
 
@@ -129,39 +129,46 @@ def test_levels_stay_names(results):
     assert set(frames["leader_runs"]["level"]) == {"53.8"}
 
 
-def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(paper_tables, "renew", cache(paper_tables.renew))
-    out = tmp_path / "THEORY.md"
-    arguments = ["--results", str(results), "--out", str(out)]
-    assert theory_report.main([*arguments, "--check"]) == 2 and "cannot be used" in capsys.readouterr().err
-    assert theory_report.main(arguments) == 0
-    assert theory_report.main([*arguments, "--check"]) == 0
-    pages = list((tmp_path / "docs" / "theory").glob("*.md"))
-    text = "".join(path.read_text() for path in pages)
+def report(*arguments):
+    """Return the exit code of theory_report.py."""
+    try:
+        command(partial(theory_report.main, arguments=list(map(str, arguments))))
+    except SystemExit as stop:
+        return stop.code
+    return 0
+
+
+def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys):
+    shutil.copytree(results / "theory", tmp_path / "theory")
+    assert report("--results", tmp_path) == 0
+    text = (tmp_path / "docs" / "theory" / "results.md").read_text(encoding="utf-8")
     assert text.count("no conclusion may be drawn") == len(SCRIPTS)
     for script in SCRIPTS:
         assert f"`python -m {SCRIPTS[script].__name__}`" in text
-    for path in (out, *pages):
-        whole = path.read_bytes()
-        for other in (whole.replace(b"confirmed", b"refuted", 1) + b" ", b"\xff" + whole):
-            path.write_bytes(other)
-            assert theory_report.main([*arguments, "--check"]) == 1
-            assert f"{path} is out of date; run python theory_report.py" in capsys.readouterr().err
-        path.write_bytes(whole)
-    assert theory_report.main([*arguments[:3], str(tmp_path)]) == 2 and "cannot be written" in capsys.readouterr().err
+    assert paper_tables.renew(text, results) == text
+    shutil.rmtree(tmp_path / "docs")
+    (tmp_path / "docs").touch()
+    assert report("--results", tmp_path) == 2 and "cannot be written" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("option, message", [("--onl", "unrecognized arguments"), ("--only", "expected one argument")])
+def test_a_bad_option_of_the_report_is_one_line(option, message, capsys):
+    assert report(option) == 2
+    output, error = capsys.readouterr()
+    assert output == "" and message in error and error.count("\n") == 1
 
 
 def test_one_script_is_judged_by_itself(results, tmp_path, capsys):
     (tmp_path / "theory").mkdir()
     for name in ("theory_floor.json", "floor.csv"):
         (tmp_path / "theory" / name).write_bytes((results / "theory" / name).read_bytes())
-    assert theory_report.main(["--only", "theory_floor", "--results", str(tmp_path)]) == 0
+    assert report("--only", "theory_floor", "--results", str(tmp_path)) == 0
     told = capsys.readouterr().out
     assert re.search(r"D-PSGD: the squared gradient goes to zero with the learning rate +\| +confirmed", told)
-    assert theory_report.main(["--only", "theory_rate", "--results", str(tmp_path)]) == 2
+    assert report("--only", "theory_rate", "--results", str(tmp_path)) == 2
     assert "make it with python -m experiments.theory.rate" in capsys.readouterr().err
     committed = [page.read_bytes() for page in PAGES]
-    assert theory_report.main(["--results", str(tmp_path)]) == 0
+    assert report("--results", str(tmp_path)) == 0
     assert "not measured (run `python -m experiments.theory.constants`)" in (tmp_path / "THEORY.md").read_text("utf-8")
     assert [page.read_bytes() for page in PAGES] == committed
 
@@ -193,7 +200,7 @@ def test_a_table_that_was_altered_is_refused(results, tmp_path, capsys):
         (tmp_path / "theory" / path.name).write_bytes(path.read_bytes())
     table = tmp_path / "theory" / "rate.csv"
     table.write_text(table.read_text().replace("1", "2", 1))
-    assert theory_report.main(["--results", str(tmp_path), "--out", str(tmp_path / "T.md")]) == 2
+    assert report("--results", str(tmp_path)) == 2
     assert "python -m experiments.theory.rate" in capsys.readouterr().err
     table.unlink()
     with pytest.raises(ConfigError, match=r"rate\.csv is not there"):
@@ -221,14 +228,14 @@ def test_reporting_and_drawing_never_load_torch():
 
 
 def test_the_committed_report_is_what_the_committed_tables_say():
-    root = Path(theory_report.__file__).parent
-    arguments = ["--results", str(root / "results"), "--out", str(root / "THEORY.md"), "--check"]
-    assert theory_report.main(arguments) == 0
+    for page in PAGES:
+        text = page.read_text(encoding="utf-8")
+        assert paper_tables.renew(text, ROOT / "results") == text, "run python theory_report.py"
     for name in FIGURES:
-        assert (root / "figures" / "generated" / f"{name}.png").exists()
+        assert (ROOT / "figures" / "generated" / f"{name}.png").exists()
 
 
-def test_a_custom_graph_gets_its_rate(results):
+def test_a_further_graph_gets_its_rate(results):
     rows = records.read(results, "theory_leader_mixing")[1]["leader_mixing"]
     (rate,) = rows[(rows["level"] == OWN) & (rows["coefficients"] == "core alone")]["low"]
     assert rate == pytest.approx(1 / 9)  # L of the torus of 3 x 3 has the eigenvalues 0, 3 and 6
@@ -240,11 +247,6 @@ def test_a_custom_graph_gets_its_rate(results):
     ("theory_rate", ["--seeds", str(2**70)], "below 2^32"),
     ("theory_rate", ["--seeds", "many"], "invalid int value"),
     ("theory_rate", ["--preset", "paper"], "invalid choice"),
-    ("theory_leader_mixing", ["--graph", "erdos_renyi:0.4"], "no fixed size"),
-    ("theory_leader_mixing", ["--graph", "one_peer"], "is a schedule, not one graph"),
-    ("theory_leader_mixing", ["--graph", "file:missing.txt"], "missing.txt cannot be read"),
-    ("theory_leader_mixing", ["--graph", "file:alone.txt"], "must have an edge"),
-    ("theory_leader_mixing", ["--graph", "file:many.txt"], "at most 32 workers"),
     ("theory_spectrum", ["--results", "/proc/nowhere"], "cannot be written"),
     ("theory_spectrum", ["--results", "alone.txt"], "cannot be written"),
     ("theory_spectrum", ["--results", "taken"], "rate.csv is a folder"),
@@ -253,7 +255,6 @@ def test_a_custom_graph_gets_its_rate(results):
 def test_bad_input_is_one_line(monkeypatch, capsys, tmp_path, script, arguments, message):
     monkeypatch.chdir(tmp_path)
     Path("alone.txt").write_text("n 3\n")
-    Path("many.txt").write_text("n 65\n0 1\n")
     Path("taken/theory/rate.csv").mkdir(parents=True)
     Path("damaged/theory").mkdir(parents=True)
     Path("damaged/theory/theory_spectrum.json").write_text('{"preset": "cpu", "configuration": [], "csv_sha256": {}}')
@@ -268,7 +269,6 @@ def test_bad_input_is_one_line(monkeypatch, capsys, tmp_path, script, arguments,
 @pytest.mark.parametrize("script, preset, arguments, option", [
     ("theory_rate", "smoke", [], "--preset"),
     ("theory_rate", "cpu", ["--seeds", "1"], "--seeds"),
-    ("theory_leader_mixing", "cpu", ["--graph", "torus:3x3"], "--graph"),
 ])  # fmt: skip
 def test_recorded_tables_are_only_replaced_by_those_of_the_same_options(monkeypatch, tmp_path, script, preset,
                                                                         arguments, option):  # fmt: skip
@@ -290,7 +290,6 @@ def test_recorded_tables_are_only_replaced_by_those_of_the_same_options(monkeypa
     ("theory_rate", "cpu", [], "my_results"),
     ("theory_rate", "cpu", ["--seeds", "1"], "my_results"),
     ("theory_spectrum", "cpu", [], "my_results"),
-    ("theory_leader_mixing", "cpu", ["--graph", "file:edges.txt"], "my_results"),
 ])  # fmt: skip
 def test_nothing_goes_to_the_committed_results_unasked(monkeypatch, tmp_path, script, preset, arguments, folder):
     monkeypatch.chdir(tmp_path)
@@ -300,11 +299,11 @@ def test_nothing_goes_to_the_committed_results_unasked(monkeypatch, tmp_path, sc
     assert [str(path.relative_to(tmp_path)) for path in tmp_path.rglob("one.csv")] == [f"{folder}/theory/one.csv"]
 
 
-def test_each_graph_of_ones_own_has_tables_of_its_own(monkeypatch, tmp_path):
+def test_other_seeds_get_tables_of_their_own(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     no_work(monkeypatch, "theory_leader_mixing")
-    for graph in ("star", "ring", "star", "line"):
-        call(monkeypatch, "theory_leader_mixing", "--graph", graph, preset="cpu")
+    for seed in (1, 2, 1, 3):
+        call(monkeypatch, "theory_leader_mixing", "--seeds", seed, preset="cpu")
     found = {str(path.parents[1].relative_to(tmp_path)) for path in tmp_path.rglob("one.csv")}
     assert found == {"my_results", "my_results/2", "my_results/3"}
 

@@ -13,13 +13,14 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import line, paper_graph, paper_set
 from aldsgd.theory import trajectories
+from aldsgd.theory.intervals import rate_of_choices
 from aldsgd.theory.leaders import dpsgd_schedule
 from aldsgd.theory.orders import CORE, Leading, led_rate
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
-from experiments.shared.theory.observed import independent_rate, observe, observed_averaging, product_rate, random_rate
+from experiments.shared.theory.observed import observe, observed_averaging, product_rate, random_rate
 
 
 @pytest.fixture
@@ -139,7 +140,7 @@ def test_rates_of_products_that_occurred():
     rng = np.random.default_rng(0)
     w = np.full((4, 4), 0.25) + 0.5 * (np.eye(4) - 0.25)
     assert product_rate(np.repeat(w[None], 200, axis=0)) == pytest.approx(0.25, rel=0.02)
-    assert independent_rate(np.repeat(w[None], 4, axis=0), 2) == pytest.approx(0.25)
+    assert rate_of_choices([np.repeat(w[None], 2, axis=0)] * 2, range(2)) == pytest.approx(0.25)
     same = np.repeat(w[None], 20, axis=0)
     assert observed_averaging(same, same) == pytest.approx(4)
     copies = np.repeat(np.eye(4)[[0, 0, 0, 0]][None], 20, axis=0)

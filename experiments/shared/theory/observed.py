@@ -11,7 +11,7 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import parse_set
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.theory.leaders import mean_square_radius, operator
+from aldsgd.theory.intervals import rate_of_choices
 from aldsgd.theory.mixing import GossipStep
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import leader_mixer
@@ -91,7 +91,7 @@ def observe(
         "drift_bound": float(np.sqrt(np.mean(bounds**2))),
         "worst_ratio": float((drifts[bounds > 0] / bounds[bounds > 0]).max(initial=0.0)),
         "rate": product_rate(matrices),
-        "independent_rate": independent_rate(matrices, period),
+        "independent_rate": rate_of_choices([matrices[phase::period] for phase in range(period)], range(period)),
         "averaged": observed_averaging(matrices, last),
         "degree_leads": float(np.mean(largest != np.arange(8))),
         "repeats": float(np.mean(best[count:] == best[:-count])),
@@ -123,13 +123,6 @@ def random_rate(schedule: Sequence[GossipStep], leading: Leading, steps: int, ru
         size = np.maximum(np.linalg.norm(x, axis=(1, 2)), 1e-300)
         x, log = x / size[:, None, None], log + np.log(size)
     return float(np.exp(2 * log / steps).mean())
-
-
-def independent_rate(matrices: np.ndarray, period: int) -> float:
-    """Mean-square rate if the C_t of each phase of the period were drawn independently from those that occurred."""
-    phases = (disagreement_part(matrices[phase::period]) for phase in range(period))
-    moments = (np.einsum("tik,tjl->ikjl", own, own, optimize=True) / len(own) for own in phases)
-    return mean_square_radius([operator(moment) for moment in moments])
 
 
 def observed_averaging(matrices: np.ndarray, last: np.ndarray) -> float:
