@@ -91,7 +91,7 @@ def _named(rows: pd.DataFrame, name: str) -> pd.DataFrame:
 
 
 def _until(log: pd.DataFrame, epoch: float) -> pd.DataFrame:
-    if (first := log.groupby("method")["epoch"].min()).max() > epoch:
+    if not (first := log.groupby("method")["epoch"].min()).max() <= epoch:
         raise ConfigError(f"{first.idxmax()} has no evaluation up to epoch {epoch:g}: give a larger --until")
     return log[log["epoch"] <= epoch]
 

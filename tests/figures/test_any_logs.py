@@ -131,6 +131,12 @@ def test_logs_are_compared_at_a_common_epoch_and_overlaid_in_full():
     assert pd.read_csv("my_figures/compare.source.csv")["panel"].nunique() == 4
 
 
+@pytest.mark.parametrize("until", ["0.5", "nan"])
+def test_a_budget_before_the_first_evaluation_is_one_line(until):
+    ended = call(compare, write_unfinished(lines=10), "--until", until)
+    assert ended.refused and "give a larger --until" in ended.err
+
+
 def test_a_missing_metric_is_answered_with_the_names_that_the_option_takes():
     write_external()
     with pytest.warns(UserWarning, match="one of tacc, test_accuracy, train_loss$"):
