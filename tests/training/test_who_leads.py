@@ -229,7 +229,7 @@ def test_seeds_are_averaged_only_if_their_workers_have_the_same_data(split_seed,
 
 
 def test_a_comparison_under_label_skew_draws_one_seed_and_names_it():
-    settings = {"graph": GRAPH, "dirichlet_alpha": 0.3, "epochs": 2, "batch": 4, "lr": 0.1}
+    settings = {"graph": GRAPH, "dirichlet_alpha": 0.3, "epochs": 2, "batch": 4, "lr": [0.1, 0.2]}
     comparison = aldsgd.compare([DPSGD, ALDSGD], "logistic", digits(), tuning_seeds=[7], seeds=[3, 4], **settings)
     default, first, second = (comparison.plot_leaders(seed=seed) for seed in (None, 3, 4))
     for figure, seed in ((default, 3), (first, 3), (second, 4)):
