@@ -7,7 +7,6 @@ examples:
   python paper_tables.py --table main_result --out main.tex    as LaTeX (needs booktabs), or as numbers with .csv
   python paper_tables.py --results my_results                  the table of every experiment that you have run
   python paper_tables.py --into README.md                      update the tables and numbers between a page's markers
-  python paper_tables.py --claims                              write CLAIMS.md
 
 A table has the name of its script; `python -m aldsgd` lists the scripts. main_result, final_accuracy, convergence,
 sparsity, communication and ablation are our reconstruction of the paper's experiments. NAME_extended is the study that
@@ -20,31 +19,60 @@ import shutil
 import sys
 from functools import partial
 from pathlib import Path
+from pkgutil import resolve_name
 
+from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support.atomic import replace_file
+from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
-from aldsgd.support.outputs import write_output
 from aldsgd.support.paths import user_path
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import PAGE_WIDTH
-from experiments.report import named
 from experiments.report.layouts import FORMATS, join_tables, layout
-from experiments.report.missing import warn_of_missing_runs
+from experiments.report.missing import require_log, warn_of_missing_runs
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.study.catalogue import BUNDLED, folder_for, load_log, recorded_studies, refresh_logs, study_named
-from experiments.study.lookup import loading_once
+from experiments.study.catalogue import folder_for, load_log, paper_studies, recorded_studies, refresh_logs, study_named
+from experiments.study.lookup import loading_once, remembered
 
+#: The name of a table that is not a study's -> the function in ``experiments`` that makes it from a results folder.
+TABLES = {
+    "claim_verdicts": "report.claim_verdicts:verdict_table",
+    "claim_evidence": "report.claims:evidence_table",
+    "gain": "report.claims:gain_table",
+    "primary": "report.primary_comparisons:primary",
+    "then_and_now": "report.primary_comparisons:then_and_now",
+    "methods": "report.inventory:catalogue",
+    "commands": "report.inventory:commands",
+    "main_headline": "report.paper.summary:main_headline_table",
+    "verdicts_by_seed": "report.paper.answers:verdicts_by_seed_table",
+    "main_gains": "report.paper.summary:main_gains_table",
+    "main_averaged": "report.paper.summary:main_averaged_table",
+    "corrected_baseline": "report.paper.summary:corrected_baseline_table",
+    "group_size": "report.paper.summary:group_size_table",
+    "sparsity_gains": "report.paper.summary:sparsity_gains_table",
+    "full_size_curves": "report.paper.full_size_curves:curves_table",
+    "equal_rates": "report.paper.equal_rates:equal_rates_table",
+    "found_rates": "report.paper.equal_rates:tuning_table",
+    "repetition": "report.paper.batchnorm:repetition_table",
+    "engine_accuracy": "report.paper.engine_accuracy:engine_accuracy_table",
+    "speed": "report.tables.speed:speed_table",
+    "gpu_speed": "report.tables.gpu_speed:gpu_speed_table",
+    "rerun_cost": "report.tables.rerun_cost:rerun_cost_table",
+    "lagging_statistics": "report.paper.batchnorm:statistics_table",
+    "batchnorm": "studies.extended.final_accuracy:batchnorm",
+    "same_graphs": "studies.extended.final_accuracy:same_graphs",
+    "found_rare_class": "theory.selection:found_rare_class",
+    "lost_workers": "tools.lost_workers:table",
+}
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {
-    "paper": ("table", "claims", "into"),
-    "into": ("out", "claims", "table", "format", "wide", "page_width"),
-    "claims": ("table", "format", "wide", "page_width"),
-    "out": ("wide",), "format": ("wide",),
-}  # fmt: skip
-
-
+    "paper": ("table", "into"),
+    "into": ("out", "table", "format", "wide", "page_width"),
+    "out": ("wide",),
+    "format": ("wide",),
+}
 #: What the name of --out ends with -> the format, where none is asked for.
 KINDS = {".tex": "latex", ".csv": "csv"}
 #: Ends of files that no format makes.
@@ -59,25 +87,40 @@ TABLE = re.compile(
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
 #: What is left of a mark without its end.
 BROKEN = re.compile(r"^[ \t>]*(<!--\s*table:.*)|(<!--\s*= .*)", re.MULTILINE)
-CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 
 
 def table(name: str, root: Path | str = "results") -> Table:
-    """Return a table of the theory's pages, or one of ``experiments.report.named``."""
-    if not name.startswith(("theory:", "verdicts:")):
-        return named.table(name, root)
-    from experiments.theory import pages
+    """Return a table, a study's also as NAME.PRESET. Raises ConfigError for an unknown one, or without its runs."""
+    folder = user_path(root)
+    if name.startswith(("theory:", "verdicts:")):
+        return resolve_name("experiments.theory.pages:named_table")(name, folder)
+    try:
+        listed = names(root)
+    except NoExperiments:  # the paper's tables need no list, so this is an error only if they have no runs either
+        listed = [study.output for study in recorded_studies(root)]
+    if name in TABLES:
+        return resolve_name(f"experiments.{TABLES[name]}")(folder)
+    study, _, preset = name.partition(".")
+    if not (find(study) or study_named(study).seeds or study in listed):
+        known = dict.fromkeys((*(each.name for each in paper_studies()), *TABLES, *listed))
+        raise ConfigError(f"unknown table '{name}'; choose one of: {', '.join(known)}")
+    return study_named(study).table(require_log(study, folder, preset or None))
 
-    return pages.named_table(name, user_path(root))
 
-
-def number(name: str, numbers: named.Numbers) -> str:
-    """Return a number of the theory's pages, or one of ``numbers``."""
-    if not name.startswith("theory:"):
-        return numbers.text(name)
-    from experiments.theory import pages
-
-    return pages.named_number(name, numbers.root)
+def number(name: str, root: Path | str = "results") -> str:
+    """Return a named number, or the cell TABLE | ROW | COLUMN. Raises ConfigError if there is none."""
+    if name.startswith("theory:"):
+        return resolve_name("experiments.theory.pages:named_number")(name, user_path(root))
+    if name.count(" | ") == 2:
+        title, row, column = name.split(" | ")
+        source = remembered(("table", title, root), lambda: table(title, root))
+        if (cell := source.cell(row, column)) is None:
+            count = (source.rows.iloc[:, 0].astype(str) == row).sum()
+            raise ConfigError(f"the table {title} has {count} rows {row!r}, and columns: {', '.join(source.rows)}")
+        return str(cell)
+    if name not in (known := resolve_name("experiments.report.paper.summary:NUMBERS")):
+        raise ConfigError(f"unknown number '{name}'; choose TABLE | ROW | COLUMN or one of: {', '.join(known)}")
+    return known[name](user_path(root))
 
 
 def render(name: str, root: Path | str = "results", layout: str = "markdown", page_width: float = PAGE_WIDTH) -> str:
@@ -102,6 +145,7 @@ def render_tables(found: list[str], root: Path | str, layout: str, page_width: f
     return join_tables(dict(zip(found, tables, strict=True)), layout, page_width)
 
 
+@loading_once()
 def renew(text: str, root: Path | str = "results") -> str:
     """``text`` with every table between ``<!-- table: NAME -->`` and ``<!-- end -->`` made anew, and every number
     between ``<!-- = NAME -->`` and ``<!-- / -->``.
@@ -109,7 +153,6 @@ def renew(text: str, root: Path | str = "results") -> str:
     Raises ConfigError for an unknown table or number, as ``render`` does, where the text has no such mark, and where
     one has no end, since what follows it may be the user's own.
     """
-    numbers = named.Numbers(root)
     if broken := BROKEN.search(NUMBER.sub("", TABLE.sub("", text))):
         raise ConfigError(
             f"{(broken[1] or broken[2])[:50]!r} has no end: a table stands in lines of its own between "
@@ -122,7 +165,7 @@ def renew(text: str, root: Path | str = "results") -> str:
         return "\n".join([margin + mark["mark"], *lines, mark["end"]])
 
     text, count = TABLE.subn(made, text)
-    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{number(mark[1], numbers)}<!-- / -->", text)
+    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{number(mark[1], root)}<!-- / -->", text)
     if not count + more:
         raise ConfigError("the text has no table to renew; mark one with <!-- table: NAME --> and <!-- end -->")
     return text
@@ -164,12 +207,6 @@ def main(arguments: list[str] | None = None) -> int:
     add_wide(parser)
     parser.add_argument("--out", type=Path, help="write to this file instead of standard output")
     parser.add_argument(
-        "--claims",
-        action="store_true",
-        default=None,
-        help="update CLAIMS.md, or write a copy into the --results folder",
-    )
-    parser.add_argument(
         "--into", type=Path, metavar="FILE", help="update the marked tables and numbers in a Markdown file"
     )
     out = options = None
@@ -184,8 +221,6 @@ def main(arguments: list[str] | None = None) -> int:
             refresh_logs(options.results)
         options.results = options.results or folder_for([options.table] if options.table else [], paper=options.paper)
         out = options.into or options.out
-        if options.claims and out is None:  # the project's page never gets a user's results
-            out = Path("CLAIMS.md") if options.results.resolve() == BUNDLED.resolve() else options.results / "CLAIMS.md"
         if out is not None:
             check_out(out)
         if options.into:
@@ -195,8 +230,6 @@ def main(arguments: list[str] | None = None) -> int:
             old = options.into.read_bytes().decode()
             text = renew(old.replace("\r\n", "\n"), options.results)
             text = text.replace("\n", "\r\n") if "\r\n" in old else text
-        elif options.claims:
-            text = renew(CLAIMS_PAGE.read_text(encoding="utf-8"), options.results)
         else:
             name = "all" if options.table is None else options.table
             if out and not options.format and (kind := out.suffix.lower()) in FOREIGN:
@@ -217,10 +250,8 @@ def main(arguments: list[str] | None = None) -> int:
         if out is None:
             sys.stdout.write(text)
             sys.stdout.flush()
-        elif options.into or options.out or out.resolve() == CLAIMS_PAGE.resolve():
-            replace_file(out.resolve(), partial(write_like, out, text))
         else:
-            write_output(out, text.encode())
+            replace_file(out.resolve(), partial(write_like, out, text))
     except ConfigError as error:
         print(f"paper_tables.py: {error}", file=sys.stderr)
         return 2

@@ -5,7 +5,6 @@ import re
 import subprocess
 import sys
 from functools import cache
-from importlib import import_module
 from pathlib import Path
 
 import networkx as nx
@@ -141,7 +140,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
         declared = [study.output for study in [study_named(script.name)] if not study.is_listed]
-        assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
+        assert list(script.tables) == declared, script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}
     with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def (draw|plot)\(|(draw|plot) = )", text)]

@@ -6,7 +6,7 @@ import re
 import runpy
 import sys
 from contextlib import redirect_stdout
-from functools import cache
+from functools import cache, partial
 from unittest.mock import patch
 
 import numpy as np
@@ -21,9 +21,9 @@ from aldsgd.graphs.paper import PAPER
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
 from baselines.dpsgd import DPSGD
-from experiments.report.named import Numbers
 from experiments.running.options import TIMEOUT
 from experiments.studies.common.conditions import FAMILIES
+from paper_tables import number
 from tests.helpers.listings import PAGES, ROOT, listing
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 
@@ -105,7 +105,7 @@ def test_the_tables_are_those_of_the_committed_runs():
 
 
 def test_every_number_in_a_sentence_comes_from_a_record():
-    """In what the README found, and wherever a unit follows: marked (``report.named``), a setting, or code."""
+    """In what the README found, and wherever a unit follows: marked (``paper_tables.number``), a setting, or code."""
     settings = {f"{level} %" for level in PAPER} | {f"{TIMEOUT:g} s", "95 %", "0.11", *FIXED_BY_RULE}
     unit = r"[-+±]?\d[\d.,]*(?: to \d[\d.]*)?\s?(?:%|points?|ms|s|min|minutes?|hours?|h|[kMGT]?B|times)(?![\w])"
     for path, page in PAGES.items():
@@ -125,20 +125,18 @@ def test_every_number_in_a_sentence_comes_from_a_record():
 
 
 def test_numbers_of_tables_and_claims_have_names():
-    numbers = Numbers(ROOT / "results")
+    numbers = partial(number, root=ROOT / "results")
     table = paper_tables.table("quickstart", ROOT / "results").rows.set_index("configuration")
     cell = table.at["D-PSGD", "worst worker"]
     text = "a <!-- = quickstart | D-PSGD | worst worker -->?<!-- / --> b <!-- = gain at the upper end -->?<!-- / -->"
     renewed = paper_tables.renew(text, ROOT / "results")
-    assert (
-        f"-->{cell}<!-- / --> b" in renewed and numbers.text("gain at the upper end") in renewed and "?" not in renewed
-    )
+    assert f"-->{cell}<!-- / --> b" in renewed and numbers("gain at the upper end") in renewed and "?" not in renewed
     for wrong, words in (
         ("nothing", "unknown number 'nothing'; choose TABLE | ROW | COLUMN or one of: "),
         ("quickstart | nobody | seeds", "the table quickstart has 0 rows 'nobody', and columns: configuration, "),
     ):
         with pytest.raises(ConfigError, match=re.escape(words)):
-            numbers.text(wrong)
+            numbers(wrong)
 
 
 def commands(page: str) -> set[tuple[str, str]]:

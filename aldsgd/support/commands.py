@@ -40,11 +40,6 @@ class Script:
         """The names under which it stores lists of runs: that of its table, and that of its extended study."""
         return [self.tables[0], self.name + EXTENDED] if self.extended else [self.name]
 
-    @property
-    def report(self) -> str:
-        """The module that defines the script's ``table`` and ``TABLES``."""
-        return self.extended or self.module
-
 
 @cache
 def registry() -> dict[str, Script]:

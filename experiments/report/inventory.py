@@ -6,7 +6,6 @@ from importlib import import_module
 from inspect import Parameter, signature
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import aldsgd
 from aldsgd.method.catalogue import GIVEN
@@ -20,13 +19,12 @@ from baselines.discovery import METHODS, module_of
 from experiments.running.configuration import RunConfig
 
 
-def unlike_defaults(own: type, begun: Any) -> list[str]:
-    """What a call of a class gave its options that they do not have by themselves, as ``mu=0.5``."""
-    given = signature(own).bind(*begun.args[1:], **begun.kwargs).arguments
-    defaults = {each.name: each.default for each in signature(own).parameters.values() if each.name not in GIVEN}
+def unlike_defaults(method: Any) -> list[str]:
+    """Return the options with which a method was made that are not its class's defaults, as ``mu=0.5``."""
+    defaults = {name: each.default for name, each in signature(type(method)).parameters.items() if name not in GIVEN}
     return [
         f"{name}={value!r}" if isinstance(value, str | float | int) else f"{name}=..."
-        for name, value in given.items()
+        for name, value in method.made_with.items()
         if defaults.get(name, Parameter.empty) not in (Parameter.empty, value)
     ]
 
@@ -37,15 +35,12 @@ def in_python(name: str) -> str:
     called = re.sub(r"\W", "", METHODS[name].label)
     for graph in ("ring", "complete"):
         with suppress(ConfigError):  # D2 does not take a ring's weights
-            config = RunConfig(method=name, graph=graph)
-            own = type(config.algorithm(10))
+            own = type(method := RunConfig(method=name, graph=graph).algorithm(10))
             module = import_module(own.__module__)
             if called in vars(module) and vars(module)[called] is not own:
                 return called
-            with patch.object(own, "__init__", autospec=True, side_effect=own.__init__) as begun:
-                config.algorithm(10)
             place = own.__name__ if getattr(aldsgd, own.__name__, own) is own else f"{own.__module__}.{own.__name__}"
-            shown = unlike_defaults(own, begun.call_args)
+            shown = unlike_defaults(method)
             return f"{place}(..., {', '.join(shown)})" if shown else place
     raise ConfigError(f"{name} takes neither a ring nor a complete graph")
 

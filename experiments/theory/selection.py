@@ -266,9 +266,5 @@ def found_rare_class(root: Path) -> Table:
     return Table.of(caption, rows)
 
 
-#: Further tables by name.
-TABLES = {"found_rare_class": found_rare_class}
-
-
 if __name__ == "__main__":
     script(globals())

@@ -275,10 +275,6 @@ def table(root: Path) -> Table:
     )
 
 
-#: Further tables by name.
-TABLES = {"lost_workers": table}
-
-
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
     p.add_argument("--results", type=Path, help="measure again, and store the results in this folder")

@@ -55,10 +55,7 @@ FIGURES = SimpleNamespace(main=lambda arguments: all_figures.main(arguments))
     (paper_tables, ["--form", "csv"], "unrecognized arguments: --form csv"),
     (paper_tables, ["--format", "html"], "invalid choice: 'html'"),
     (paper_tables, ["one\ntwo"], "unrecognized arguments: one two"),
-    (paper_tables, ["--claims", "--table", "x"], "--table has no effect with --claims"),
-    (paper_tables, ["--claims", "--format", "latex"], "--format has no effect with --claims"),
     (paper_tables, ["--into", "F", "--out", "G"], "--out has no effect with --into"),
-    (paper_tables, ["--into", "F", "--claims"], "--claims has no effect with --into"),
     (FIGURES, ["--wid", "3.5"], "unrecognized arguments: --wid 3.5"),
     (FIGURES, ["--width", "nan"], "not a number of inches"),
 ])  # fmt: skip

@@ -10,7 +10,6 @@ from scipy import stats
 from aldsgd.records.listings import read_experiment, write_list
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.report.named import table
 from experiments.report.paper.batchnorm import (
     AL_DSGD,
     BASELINE,
@@ -21,6 +20,7 @@ from experiments.report.paper.batchnorm import (
     three_runs,
 )
 from experiments.settings import PAPER
+from paper_tables import table
 from tests.helpers.made_up_runs import write_curve
 
 RESULTS = Path(__file__).parents[2] / "results"

@@ -98,14 +98,6 @@ def test_runs_with_small_networks_decide_no_claim(tmp_path):
     assert verdicts(tmp_path) == {f"C{number}": ("Not measured.", "") for number in range(1, 9)}
 
 
-def test_a_users_results_never_replace_the_projects_page(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    made_up(tmp_path / "mine")
-    assert paper_tables.main(["--claims", "--results", "mine"]) == 0
-    assert Path("mine/CLAIMS.md").read_text(encoding="utf-8").count("Not measured") == 8
-    assert not Path("CLAIMS.md").exists()
-
-
 def evidence_rows(root):
     return {name: cells for name, *cells in paper_tables.table("claim_evidence", root).text[1:]}
 
@@ -178,7 +170,12 @@ def test_the_word_confirmed_needs_the_paper_preset_and_five_seeds(tmp_path):
 def test_a_folder_without_runs_is_rejected(tmp_path, capsys):
     # A mistyped folder must not become a list of claims of which nothing is measured.
     for root in (tmp_path, tmp_path / "typo"):
-        assert paper_tables.main(["--results", str(root), "--claims", "--out", str(tmp_path / "CLAIMS.md")]) == 2
+        assert (
+            paper_tables.main(
+                ["--results", str(root), "--table", "claim_verdicts", "--out", str(tmp_path / "CLAIMS.md")]
+            )
+            == 2
+        )
         assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "CLAIMS.md").exists()
 
 
@@ -194,7 +191,12 @@ def test_a_damaged_table_of_the_theory_is_not_called_unmeasured(tmp_path, capsys
     made_up(tmp_path)
     shutil.copytree(ROOT / "results" / "theory", tmp_path / "theory")
     (tmp_path / "theory" / "floor.csv").write_text("half of a ta")
-    assert paper_tables.main(["--results", str(tmp_path), "--claims", "--out", str(tmp_path / "CLAIMS.md")]) == 2
+    assert (
+        paper_tables.main(
+            ["--results", str(tmp_path), "--table", "claim_verdicts", "--out", str(tmp_path / "CLAIMS.md")]
+        )
+        == 2
+    )
     error = capsys.readouterr().err
     assert "floor.csv is not the file" in error and error.count("\n") == 1
 

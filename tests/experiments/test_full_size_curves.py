@@ -1,6 +1,7 @@
 """Claims C6 and C7 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
 
 import re
+from functools import partial
 from pathlib import Path
 from statistics import fmean
 
@@ -10,10 +11,10 @@ import pytest
 import paper_tables
 from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.claim_verdicts import verdict_table
-from experiments.report.named import Numbers
 from experiments.report.paper.full_size import FURTHER_SEEDS
 from experiments.study.catalogue import load_log
 from figures.report import full_size_curves
+from paper_tables import number
 from tests.helpers.made_up_runs import write_curve
 
 pytestmark = pytest.mark.long
@@ -154,13 +155,13 @@ def test_the_target_is_crossed_at_the_drop_and_other_targets_rank_the_methods_di
 
 
 def test_the_late_gain_and_the_leads_are_averages_over_evaluations():
-    curves, numbers = committed_curves(), Numbers(RESULTS)
+    curves, numbers = committed_curves(), partial(number, root=RESULTS)
     gains = 100 * (curves["al_dsgd"] - curves["control"]).loc[list(range(155, 201, 5)), "worst_accuracy"]
-    assert numbers.text("late gain over the control").startswith(f"{gains.mean():+z.2f} ± ")
+    assert numbers("late gain over the control").startswith(f"{gains.mean():+z.2f} ± ")
     pairs = zip(by_seed(KEYS["al_dsgd"]), by_seed(KEYS["baseline"]), strict=True)
     leads = [100 * (ours - baseline)["mean_accuracy"] for ours, baseline in pairs]
     for name, last in (("leads", 200), ("early leads", 100)):
-        assert re.findall(r"[+-][\d.]+", numbers.text(name)) == [f"{each.loc[:last].mean():+z.2f}" for each in leads]
+        assert re.findall(r"[+-][\d.]+", numbers(name)) == [f"{each.loc[:last].mean():+z.2f}" for each in leads]
 
 
 def test_the_reports_statements_on_speed_and_bytes_hold():

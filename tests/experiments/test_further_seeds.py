@@ -1,6 +1,7 @@
 """Further seeds of the main experiment, from constructed records: the four rules, and what is pooled with seed 0."""
 
 import re
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -11,12 +12,12 @@ from scipy import stats
 import paper_tables
 from experiments import main_result, sparsity
 from experiments.report.claim_verdicts import QUESTIONS, finding
-from experiments.report.named import Numbers
 from experiments.report.paper import rules
 from experiments.report.paper.full_size import MAIN, TRIALS, FullSizeRuns
 from experiments.report.paper.leader_effects import find_effects
 from experiments.study.catalogue import load_log
 from figures.catalogue import draw_study
+from paper_tables import number
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -115,15 +116,15 @@ def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has
     gains, leaders = np.subtract(al_dsgd[:3], baseline), np.subtract(al_dsgd, control)
     gain, further, effect = (f"{each.mean():+.2f} ± {half_width(each):.2f}" for each in (gains, gains[1:], leaders))
 
-    numbers = Numbers(tmp_path)
-    assert numbers.text(f"main_headline | {SHOWN} | gain, worst") == f"{gain} (n = 3)"
-    assert numbers.text(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker") == gain
-    assert numbers.text("main_result.paper | AL-DSGD minus control | gain, worst") == effect
-    assert [numbers.text(f"main_headline | {row} | seeds") for row in (SHOWN, "authors' D-PSGD (baseline)")] == [
+    numbers = partial(number, root=tmp_path)
+    assert numbers(f"main_headline | {SHOWN} | gain, worst") == f"{gain} (n = 3)"
+    assert numbers(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker") == gain
+    assert numbers("main_result.paper | AL-DSGD minus control | gain, worst") == effect
+    assert [numbers(f"main_headline | {row} | seeds") for row in (SHOWN, "authors' D-PSGD (baseline)")] == [
         "4",
         "3",
     ]
-    assert numbers.text("seeds of the main result").startswith("means over 3 seeds")
+    assert numbers("seeds of the main result").startswith("means over 3 seeds")
     replication, source, leaders = (verdict.evidence for verdict in verdicts(tmp_path)[1:])
     assert f"With 2 further seeds, AL-DSGD minus the baseline is {further}" in replication
     assert f"Over 4 seeds, AL-DSGD minus the control is {effect}" in leaders
@@ -193,7 +194,7 @@ def test_the_questions_are_the_preregistered_ones():
 
 
 def test_every_page_has_the_same_headline():
-    gain = Numbers(ROOT / "results").text(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker")
+    gain = number(f"main_gains | the paper's ResNet-50, 200 epochs, {SHOWN} | worst worker", ROOT / "results")
     for page in ("README.md", "CLAIMS.md", "docs/report.md"):
         assert gain in (ROOT / page).read_text(encoding="utf-8"), page
     assert gain in QUESTIONS["main_result"].answer(ROOT / "results")

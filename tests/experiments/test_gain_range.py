@@ -7,12 +7,12 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
+import paper_tables
 from aldsgd.graphs import paper_graph
 from aldsgd.graphs.weights import matcha_weights
 from aldsgd.records.listings import MissingRuns
 from experiments import sparsity
 from experiments.report.claim_verdicts import CLAIMS
-from experiments.report.named import Numbers
 from experiments.report.paper.connectivity import predicted_accuracies
 from experiments.report.paper.full_size import TRIALS
 from experiments.studies.robustness import causes
@@ -218,13 +218,13 @@ def test_the_pages_have_the_committed_gains(number, claim, name):
     baseline, al_dsgd = (final_accuracies(results, KEYS[each], 200) for each in (number - 1, number))
     gain = f"{float(sum(al_dsgd) - sum(baseline)) / 8:+.2f}"
     assert gain in judged(claim, results).evidence
-    assert Numbers(results).text(name) == gain
+    assert paper_tables.number(name, results) == gain
 
 
 def test_a_quoted_gain_needs_both_runs(tmp_path):
     record_full_size(tmp_path, {7: 92})
     with pytest.raises(MissingRuns, match=r"38\.5 %"):
-        Numbers(tmp_path).text("gain over MATCHA on the sparsest graph")
+        paper_tables.number("gain over MATCHA on the sparsest graph", tmp_path)
 
 
 def test_the_report_gives_the_three_full_size_verdicts():

@@ -12,7 +12,7 @@ from aldsgd.records.listings import names
 from aldsgd.tables.cells import Table
 from aldsgd.tables.latex_tables import to_latex
 from aldsgd.tables.latex_text import figure_caption, for_print
-from experiments.report.named import others
+from paper_tables import TABLES
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 from tests.helpers.studies import PAPER_OUTPUTS
 
@@ -63,7 +63,9 @@ def test_a_printed_caption_has_no_internal_names():
 @pytest.mark.long
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
 def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
-    tables = [paper_tables.render(name, RESULTS, "latex") for name in dict.fromkeys([*names(RESULTS), *others()])]
+    tables = [
+        paper_tables.render(name, RESULTS, "latex") for name in dict.fromkeys([*names(RESULTS), *TABLES, "causes"])
+    ]
     tables += [paper_tables.render(name, RESULTS, "latex") for name in PAPER_OUTPUTS if "." in name]
     tables += [to_latex(awkward_table(name), f"awkward{number}") for number, name in enumerate(AWKWARD_NAMES)]
     body = "\n\\clearpage\n".join(tables)

@@ -11,7 +11,7 @@ import pytest
 
 import paper_tables
 from aldsgd.tables.layouts import to_csv, to_markdown
-from experiments.report.named import TABLES, table
+from paper_tables import TABLES, table
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -22,7 +22,7 @@ def run_python(code):
 
 @pytest.mark.parametrize("name", TABLES)
 def test_every_listed_table_has_its_function(name):
-    assert callable(resolve_name(f"experiments.report.{TABLES[name]}"))
+    assert callable(resolve_name(f"experiments.{TABLES[name]}"))
 
 
 def test_a_table_can_be_sent_to_another_process():

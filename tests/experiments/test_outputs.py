@@ -120,20 +120,17 @@ def test_a_page_links_to_its_own_files_and_removes_only_those(tmp_path):
     }
 
 
-def test_the_claims_and_the_theory_pages_replace_only_a_named_file(tmp_path, monkeypatch):
+def test_the_theory_pages_replace_only_a_named_file(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(paper_tables, "renew", lambda *_: "generated")
-    pages = [Path(name) for name in ("CLAIMS.md", "THEORY.md", "docs/theory/results.md")]
+    pages = [Path(name) for name in ("THEORY.md", "docs/theory/results.md")]
     pages[-1].parent.mkdir(parents=True)
     Path("results").symlink_to(ROOT / "results")
     for page in pages:
         page.write_bytes(OWN)
     theory_report.main(arguments=[])
-    assert paper_tables.main(["--claims"]) == 0
-    assert [page.read_bytes() for page in pages] == [OWN] * 3
+    assert [page.read_bytes() for page in pages] == [OWN] * 2
     assert {page.with_suffix(".new.md").read_bytes() for page in pages} == {b"generated"}
-    assert paper_tables.main(["--claims", "--out", "CLAIMS.md"]) == 0
-    assert [page.read_bytes() for page in pages] == [b"generated", OWN, OWN]
 
 
 @pytest.mark.parametrize("content", [b'{"format": "layers-model"}', b"[]", b"\xff"])

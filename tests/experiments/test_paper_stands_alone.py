@@ -125,7 +125,8 @@ class TestWithoutTheOptionalParts:
         assert done.returncode == 0 and all(study.output in done.stdout for study in paper_studies())
 
     def test_the_claims(self, reduced):
-        assert run_in(reduced, "paper_tables.py", "--claims", "--out", "renewed.md").returncode == 0
+        (reduced / "renewed.md").write_bytes((ROOT / "CLAIMS.md").read_bytes())
+        assert run_in(reduced, "paper_tables.py", "--into", "renewed.md").returncode == 0
         assert (reduced / "renewed.md").read_bytes() == (ROOT / "CLAIMS.md").read_bytes()
 
     def test_the_page(self, reduced):

@@ -13,7 +13,6 @@ from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Estimate
 from baselines.discovery import VARIANTS
 from experiments.report.claims import Measure, judge
-from experiments.report.named import Numbers
 from experiments.report.primary_comparisons import (
     NO_GAIN,
     PRIMARY,
@@ -26,6 +25,7 @@ from experiments.report.primary_comparisons import (
 )
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import TWICE
+from paper_tables import number
 from tests.helpers.made_up_runs import write_curve
 from tests.helpers.second import area, last, read, series
 
@@ -188,8 +188,8 @@ def test_the_curves_at_one_rate_are_compared_as_by_hand():
     differences = 100 * (series(shared, area, **ours) - series(shared, area, **plain))
     assert len(differences) == 5
     half = stats.t.ppf(0.975, 4) * differences.std() / 5**0.5
-    text = Numbers(ROOT / "results").text(
-        "claim_evidence | C7: AL-DSGD, three graphs, minus D-PSGD, all at D-PSGD's rate | result"
+    text = number(
+        "claim_evidence | C7: AL-DSGD, three graphs, minus D-PSGD, all at D-PSGD's rate | result", ROOT / "results"
     )
     assert text == f"{differences.mean():+.2f} ± {half:.2f} points"
 

@@ -13,13 +13,13 @@ from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
 from experiments import main_result, paper_grid, quickstart
 from experiments.report.missing import require_log
-from experiments.report.named import table
 from experiments.running import estimate, timing
 from experiments.running.cost import ONE_GPU, describe_cost, format_costs
 from experiments.running.estimate import HOUR, roughly, run_seconds
 from experiments.running.options import Execution
 from experiments.running.placement import jobs_of
 from experiments.settings import CPU, MID, PAPER, SMOKE
+from paper_tables import table
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import NAME, pretended

@@ -7,9 +7,9 @@ import pytest
 
 import paper_tables
 from aldsgd.tables.cells import Table
-from experiments.report.named import table as named
 from experiments.report.terminal import LINK, to_terminal
 from experiments.tools import compare
+from paper_tables import table as named
 from tests.helpers.calling import call
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"

@@ -5,6 +5,7 @@ and on the further seeds, which its page and ``--details`` show.
 """
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 import pandas as pd
@@ -95,12 +96,8 @@ def _answer_from_curves(question: Rules, log: pd.DataFrame) -> list[str]:
     return [*_paragraphs(question, FullSizeRuns.load(*folders)), f"{note} {command}"]
 
 
-def speed_answer(log: pd.DataFrame) -> list[str]:
-    return _answer_from_curves({SPEED_QUESTION: judge_speed}, log)
-
-
-def bytes_answer(log: pd.DataFrame) -> list[str]:
-    return _answer_from_curves({BYTES_QUESTION: judge_bytes}, log)
+speed_answer = partial(_answer_from_curves, {SPEED_QUESTION: judge_speed})
+bytes_answer = partial(_answer_from_curves, {BYTES_QUESTION: judge_bytes})
 
 
 def describe_parts(log: pd.DataFrame) -> str:

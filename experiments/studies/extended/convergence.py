@@ -45,6 +45,3 @@ def table(log: pd.DataFrame) -> Table:
     log = log[log["comparison"] != batchnorm.COMPARISON]
     areas = over_workers(curves(log)).groupby("key")["mean"].mean(skipna=False)
     return _by_label(log.assign(area=log["key"].map(areas)))
-
-
-TABLES = {"lagging_statistics": batchnorm.statistics_table}

@@ -124,4 +124,3 @@ def same_graphs(root: Path) -> Table:
 
 
 table = beside_dpsgd(Measure("best worker", "best"), *MINUS_AUTHORS, *AT_RATES, graphs=1, note=headline)
-TABLES = {"batchnorm": batchnorm, "same_graphs": same_graphs}
