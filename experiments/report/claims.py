@@ -140,7 +140,7 @@ def count_neighbours(sparsity: pd.DataFrame) -> Iterator[Measure]:
     """Yield, for each recorded level, the neighbours and the bytes with one graph and with three."""
     for level in PAPER:
         points = select(sparsity, graph=f"paper:{level}", algorithm="aldsgd", core="dpsgd", diverged=False)
-        one, three = (values(select(points, graphs=count), "logical_bytes").astype(float) for count in (1, 3))
+        one, three = (values(select(points, graphs=count), "logical_bytes") for count in (1, 3))
         if (three / one).count():
             before, after = (_mean_neighbours(f"paper:{level}", graphs) for graphs in (1, 3))
             extra = 100 * (three / one - 1).mean()

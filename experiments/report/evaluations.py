@@ -50,10 +50,13 @@ def select(points: pd.DataFrame, **fields: Any) -> pd.DataFrame:
 
 def values(points: pd.DataFrame, measure: str) -> pd.Series:
     """Return a column of one method by seed after the last epoch, or with "area" its mean worker's average."""
-    ends = points[~points["key"].duplicated(keep="last")].set_index("seed")
-    for seed in ends.index[ends.index.duplicated()]:
+    is_last = ~points["key"].duplicated(keep="last").to_numpy()
+    seeds = pd.Index(points["seed"].to_numpy()[is_last])
+    for seed in seeds[seeds.duplicated()]:
         raise ConfigError(f"seed {seed} is counted twice: give every run a seed of its own")
-    return points[points["on_curve"]].groupby("seed")["mean"].mean(skipna=False) if measure == "area" else ends[measure]
+    if measure == "area":
+        return points["mean"][points["on_curve"]].groupby(points["seed"]).mean(skipna=False)
+    return pd.Series(points[measure].to_numpy(float)[is_last], seeds)
 
 
 def interval_of(seeds: pd.Series) -> Interval | None:

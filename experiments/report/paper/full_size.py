@@ -1,13 +1,13 @@
 """The twelve runs with the paper's network that docs/preregistration.md names, and the curve of group sizes."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 import numpy as np
 import pandas as pd
 
-from aldsgd.logs import last_epoch, over_workers, pooled, subtract
+from aldsgd.logs import last_epoch, over_workers
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.tables.setting import level_name, span
@@ -69,13 +69,13 @@ class FullSizeRuns:
 
     Attributes:
         log: All of these runs, including those that may not be pooled with seed 0.
-        points: Their evaluations, with each run's ``name`` in ``TRIALS``.
-        used: Those of ``points`` from which numbers are computed.
+        recorded: (name in ``TRIALS``, seed) -> the evaluations of that run in ``log``.
+        used: Those of ``recorded`` from which numbers are computed.
     """
 
     log: pd.DataFrame
-    points: pd.DataFrame
-    used: pd.DataFrame
+    recorded: Mapping[tuple[str, int], pd.DataFrame]
+    used: Collection[tuple[str, int]]
 
     @classmethod
     def among(cls, log: pd.DataFrame) -> "FullSizeRuns":
@@ -84,7 +84,8 @@ class FullSizeRuns:
         names = {key: name for name in TRIALS for seed in seeds for key in keys_of(TRIALS[name].config.but(seed=seed))}
         log = log[log["key"].isin(names)].drop_duplicates(["key", "epoch", "worker"])
         points = over_workers(log).assign(name=lambda points: points["key"].map(names))
-        return cls(log, points, pooled(points))
+        recorded = dict(iter(points.groupby(["name", "seed"], sort=False)))
+        return cls(log, recorded, [run for run in recorded if not recorded[run]["apart"].any()])
 
     @classmethod
     def load(cls, *folders: Path) -> "FullSizeRuns":
@@ -99,7 +100,7 @@ class FullSizeRuns:
 
     @property
     def has_further_seeds(self) -> bool:
-        return bool(self.only(FURTHER_SEEDS).used["name"].isin(MAIN).any())
+        return any(self.only(FURTHER_SEEDS).seeds(name) for name in MAIN)
 
     @property
     def devices_disagree(self) -> bool:
@@ -107,42 +108,46 @@ class FullSizeRuns:
 
     def only(self, seeds: Collection[int]) -> "FullSizeRuns":
         """Return the runs of these seeds, whether or not they may be pooled with others."""
-        return replace(self, used=self.points[self.points["seed"].isin(seeds)])
+        return replace(self, used=[(name, seed) for name, seed in self.recorded if seed in seeds])
 
     def seeds(self, *names: str) -> list[int]:
         """Return the seeds that all of these names have."""
-        return sorted(set.intersection(*(set(self.used["seed"][self.used["name"] == name]) for name in names)))
+        return sorted(set.intersection(*({seed for own, seed in self.used if own == name} for name in names)))
 
     def paired(self, *names: str) -> "FullSizeRuns":
         for name in names:
-            self.curves(name)  # so that the error names the run that is missing
+            self._runs(name)  # so that the error names the run that is missing
         return self.only(self.seeds(*names))
 
-    def curves(self, name: str) -> pd.DataFrame:
-        points, trial = self.used[self.used["name"] == name], TRIALS[name]
+    def _runs(self, name: str) -> dict[int, pd.DataFrame]:
+        runs, trial = {seed: self.recorded[name, seed] for seed in self.seeds(name)}, TRIALS[name]
         run = f'the full-size run of "{trial.label}" at {level_name(trial.config.graph)}'
-        if points.empty:
+        if not runs:
             raise MissingRuns(f"{run} is missing ({trial.config.key})")
-        if points["diverged"].any():
-            raise DivergedRun(f"{run} diverged with seed {points['seed'][points['diverged']].min()}")
-        return points
+        if diverged := [seed for seed in runs if runs[seed]["diverged"].iloc[-1]]:
+            raise DivergedRun(f"{run} diverged with seed {diverged[0]}")
+        return runs
+
+    def curves(self, name: str) -> pd.DataFrame:
+        return pd.concat(self._runs(name).values())
 
     def accuracy(self, name: str, worker: str = "mean", epochs: tuple[int, int] = (200, 200)) -> pd.Series:
         """Return each seed's test accuracy (%), averaged over the evaluations from one epoch to another."""
-        points = self.curves(name)
-        return 100 * points[worker][points["epoch"].between(*epochs)].groupby(points["seed"]).mean()
+        first, last = epochs
+        curves = {seed: (run["epoch"].to_numpy(), run[worker].to_numpy()) for seed, run in self._runs(name).items()}
+        return pd.Series({seed: 100 * y[(first <= x) & (x <= last)].mean() for seed, (x, y) in curves.items()})
 
     def gains(self, name: str, worker: str = "mean", over: str = "", epochs: tuple[int, int] = (200, 200)) -> pd.Series:
         """Return each seed's ``accuracy`` minus that of another run, by default its baseline, in percentage points."""
         over = over or BASELINES[name]
         both = self.paired(name, over)
-        return subtract(both.accuracy(name, worker, epochs), both.accuracy(over, worker, epochs))
+        return both.accuracy(name, worker, epochs) - both.accuracy(over, worker, epochs)
 
     def gain(self, name: str, worker: str = "mean", over: str = "", epochs: tuple[int, int] = (200, 200)) -> Interval:
-        return mean_interval(self.gains(name, worker, over, epochs))
+        return mean_interval(self.gains(name, worker, over, epochs).to_numpy())
 
     def bytes_sent(self, name: str) -> float:
-        return float(self.curves(name).groupby("seed")["logical_bytes"].max().mean())
+        return float(np.mean([run["logical_bytes"].max() for run in self._runs(name).values()]))
 
     def by_group_size(self, name: str) -> pd.Series:
         """Return size of a connected group -> the mean final accuracy (%) of the workers in groups of that size."""

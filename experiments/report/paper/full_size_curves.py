@@ -78,8 +78,11 @@ def judge_speed(runs: FullSizeRuns) -> Verdict:
 def shown_curves(root: Path) -> pd.DataFrame:
     """Return the evaluations on each ``level`` of graphs whose baseline is recorded, with its ``target``."""
     runs = FullSizeRuns.load(root)
-    by_name = dict(iter(runs.used.groupby("name")))
-    levels = [pd.concat(map(by_name.get, names)) for baseline, names in _SHOWN.items() if baseline in by_name]
+    levels = [
+        pd.concat(runs.recorded[name, seed] for name in names for seed in runs.seeds(name))
+        for baseline, names in _SHOWN.items()
+        if runs.seeds(baseline)
+    ]
     if not levels:
         raise MissingRuns("the full-size curves need the runs of main_result or final_accuracy at preset paper")
     shown = pd.concat(level.assign(target=target_accuracy(level)) for level in levels)

@@ -153,9 +153,9 @@ def judge_predicted_gains(runs: FullSizeRuns) -> Verdict:
 
 
 def judge_device(runs: FullSizeRuns) -> Verdict:
-    further, first, differences = runs.only(FURTHER_SEEDS).used, runs.only([0]).used, {}
-    on_gpu = replace(runs, used=further[further["device"] != "cpu"])
-    on_cpu = replace(runs, used=first[first["device"] == "cpu"])
+    is_cpu, differences = {run: points["device"].iloc[0] == "cpu" for run, points in runs.recorded.items()}, {}
+    on_gpu = replace(runs, used=[run for run in runs.only(FURTHER_SEEDS).used if not is_cpu[run]])
+    on_cpu = replace(runs, used=[run for run in runs.only([0]).used if is_cpu[run]])
     for name, text in zip(MAIN, ("the baseline", "AL-DSGD", "the control"), strict=True):
         if on_gpu.seeds(name) and on_cpu.seeds(name):
             differences[text] = on_gpu.accuracy(name).mean() - on_cpu.accuracy(name).mean()
