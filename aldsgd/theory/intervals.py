@@ -6,8 +6,8 @@ from functools import reduce
 
 import numpy as np
 from scipy.sparse.linalg import ArpackNoConvergence, LinearOperator, eigs
+from scipy.special import stdtrit
 
-from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import mean_square_radius, operator
 from aldsgd.theory.spectra import disagreement_part
 
@@ -27,8 +27,8 @@ def interval_from_batches(estimate: float, batches: Sequence[float]) -> tuple[fl
     """
     if not np.isfinite([estimate, *batches]).all():
         return 0.0, math.inf
-    found = mean_interval(batches, LEVEL)
-    width = found.half_width + abs(found.mean - estimate)
+    error = np.std(batches, ddof=1) / math.sqrt(len(batches))
+    width = float(stdtrit(len(batches) - 1, (1 + LEVEL) / 2) * error + abs(np.mean(batches) - estimate))
     return max(estimate - width, 0.0), estimate + width
 
 
