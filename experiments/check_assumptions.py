@@ -40,8 +40,7 @@ from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.garbage import importing_torch
 from aldsgd.theory.assumptions import Check, check_assumptions
-from aldsgd.theory.check_options import LEADER_FIELDS, defaults_of_aldsgd
-from aldsgd.theory.sequence import MOST_WORKERS
+from aldsgd.theory.check_options import CONSTANTS, LEADER_FIELDS
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.table import assumed
 from experiments.cli.checker_inputs import (
@@ -55,26 +54,13 @@ from experiments.cli.checker_inputs import (
 from experiments.cli.checker_origin import Origin
 from experiments.cli.checker_output import FIGURE_FORMATS, as_csv, as_text, plot_rate_map, save_figure, spell_symbols
 from experiments.running.command import Session, command
-from experiments.running.options import Parser
+from experiments.running.options import Parser, add_fields
 from experiments.running.run_options import add_method_options
 from experiments.running.short_help import USAGE, Help, main_help
 
-#: Options that take a number, as (flags, field of Setting, help).
-COEFFICIENTS = (
-    (("--w-n", "--c1"), "w_n", "w_N, the averaging weight of the lowest-loss leader"),
-    (("--w-tau", "--c2"), "w_tau", "w_tau, the averaging weight of the highest-degree leader"),
-    (("--lambda-n", "--p1"), "lambda_n", "lambda_N, the pull toward the lowest-loss leader"),
-    (("--lambda-tau", "--p2"), "lambda_tau", "lambda_tau, the pull toward the highest-degree leader"),
-)
-CONSTANTS = (
-    (("--lr",), "lr", "eta, the learning rate"),
-    (("--smoothness",), "smoothness", "L, the Lipschitz constant of each worker's gradient"),
-    (("--sigma",), "sigma", "sigma, the standard deviation of a stochastic gradient"),
-    (("--zeta",), "zeta", "zeta, the RMS difference between a worker's gradient and the global gradient"),
-    (("--gap",), "gap", "Delta, the initial loss minus the minimum loss"),
-)
-
-
+_OF_THE_BOUND = ("lr", *CONSTANTS, "steps")
+#: The names that these options have in training.
+_ALIASES = {"--base": "--core", "--w-n": "--c1", "--w-tau": "--c2", "--lambda-n": "--p1", "--lambda-tau": "--p2"}
 #: The options that ``--help`` explains. A text here replaces the option's longer one.
 _MAIN_OPTIONS = {
     "--method": "",
@@ -88,11 +74,16 @@ _MAIN_OPTIONS = {
 }
 
 
+def _add_fields(group: argparse._ArgumentGroup, *names: str) -> None:
+    add_fields(group, Setting, skip={field.name for field in fields(Setting)} - set(names))
+
+
 def build_parser() -> Parser:
     # Options that are not given stay out of the result, so that Setting supplies every default.
     parser = Parser(description=__doc__, usage=USAGE, argument_default=argparse.SUPPRESS, add_help=False)
     parser.add_argument("-h", "--help", action=Help, short=partial(main_help, briefs=_MAIN_OPTIONS))
-    add = parser.add_argument_group("your own schedule").add_argument
+    group = parser.add_argument_group("your own schedule")
+    add = group.add_argument
     add(
         "--matrix",
         action="extend",
@@ -122,82 +113,25 @@ def build_parser() -> Parser:
         metavar="NAME=VALUE",
         help="an option of that method whose own flag this command uses otherwise; may be repeated",
     )
-    add(
-        "--period",
-        type=int,
-        metavar="N",
-        help="steps after which --matrix or --probe repeats (default: detected), or the option of the method",
-    )
-    add("--zero-below", type=float, metavar="X", help="smaller weights are not edges (default: detected)")
-    add("--exact-weights", action="store_true", help="check the weights as they are, without correcting rounded ones")
+    _add_fields(group, "period", "zero_below", "exact_weights")
 
-    add = parser.add_argument_group("graph").add_argument
-    add(
+    group = parser.add_argument_group("graph")
+    group.add_argument(
         "--graph",
         action="append",
         metavar="NAME",
         help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {SCHEDULES}; "
         "FILE:NAME chooses one array of a file; repeat the option to rotate several graphs",
     )
-    add(
-        "--workers",
-        type=int,
-        metavar="N",
-        help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS}; default: 8)",
-    )
-    add(
-        "--graphs", type=int, metavar="N", help="number of rotating copies of the graph (default: 1; 2 without --graph)"
-    )
-    add(
-        "--rotation",
-        choices=("uniform", "released"),
-        help="order of the rotating graphs: A, B, C, A, ... or the order in the authors' code "
-        "(default: uniform, as in training)",
-    )
-
-    add = parser.add_argument_group("base algorithm").add_argument
-    add(
-        "--base",
-        "--core",
-        metavar="{dpsgd,authors,matcha}",
-        help="'dpsgd' uses every edge at every step, 'authors' alternates between the first two matchings as the "
-        "authors' code does, and 'matcha' activates matchings at random (default: dpsgd; authors without --graph)",
-    )
-    add("--budget", type=float, metavar="X", help="MATCHA's communication budget, in (0, 1] (default: 0.5)")
-    add(
-        "--alpha",
-        type=float,
-        metavar="X",
-        help="edge weight in W = I - alpha * Laplacian (default: the value "
-        "that minimises rho for D-PSGD on the whole graph, or for MATCHA at its budget)",
-    )
-
-    leaders = parser.add_argument_group("leaders")
-    bound = parser.add_argument_group("convergence bound", "L, sigma, zeta and Delta depend on your problem.")
-    defaults = {field: defaults_of_aldsgd()[name] for field, name in LEADER_FIELDS.items()} | {"lr": Setting.lr}
-    for group, options in ((leaders, COEFFICIENTS), (bound, CONSTANTS)):
-        for flags, name, text in options:
-            default = f" (default: {defaults[name]})" if name in defaults else ""
-            group.add_argument(*flags, type=float, metavar="X", help=text + default)
-    leaders.add_argument(
-        "--order",
-        choices=("released", "printed"),
-        help="'released' averages and then pulls, as the authors' code does; 'printed' pulls and then averages, as "
-        f"summaries of the paper describe (default: {defaults['order']})",
-    )
-    leaders.add_argument(
-        "--force-scale",
-        choices=("lr", "one"),
-        help=f"whether the printed order multiplies the pull by the learning rate (default: {defaults['force_scale']})",
-    )
-    bound.add_argument(
-        "--steps",
-        type=int,
-        metavar="K",
-        help=f"number of steps of the run, which is judged phase by phase (default: {Setting.steps}, 200 epochs); with "
-        "--probe, the number of steps to record (default: 256)",
-    )
-
+    _add_fields(group, "workers", "graphs", "rotation")
+    _add_fields(parser.add_argument_group("base algorithm"), "base", "budget", "alpha")
+    _add_fields(parser.add_argument_group("leaders"), *LEADER_FIELDS)
+    group = parser.add_argument_group("convergence bound", "L, sigma, zeta and Delta depend on your problem.")
+    _add_fields(group, *_OF_THE_BOUND)
+    known = parser._option_string_actions
+    for name, alias in _ALIASES.items():
+        known[alias] = known[name]
+        known[name].option_strings = [name, alias]
     add_network_options(parser)
 
     add = parser.add_argument_group("output").add_argument
@@ -293,7 +227,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if network:
         constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
-    constants_given = options.keys() & {"steps", *(name for _, name, _ in CONSTANTS)}
+    constants_given = options.keys() & _OF_THE_BOUND
     needs_table = full or network or constants_given or report or setting.is_judged_by_c
     summary_only = output_format == "table" and not needs_table and (sys.stdout.isatty() or probe is not None)
     checks = check_assumptions(setting, leaders=not summary_only)

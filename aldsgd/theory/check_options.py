@@ -12,11 +12,12 @@ from aldsgd.baselines.discovery import METHODS
 from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.catalogue import option
 from aldsgd.support.errors import ConfigError, brief, checked_choice, checked_counts
 from aldsgd.theory.built_methods import entry_of
 from aldsgd.theory.graph_input import is_schedule, load_graph
 from aldsgd.theory.mixing import EPOCHS, STEPS_PER_EPOCH
-from aldsgd.theory.sequence import LARGEST_WEIGHT, ProbeResult, check_worker_count, most_steps
+from aldsgd.theory.sequence import LARGEST_WEIGHT, MOST_WORKERS, ProbeResult, check_worker_count, most_steps
 
 #: This limit on the constants of the bound keeps every product within the range of floats.
 LARGEST_CONSTANT = 1e15
@@ -34,6 +35,8 @@ LEADER_FIELDS = {
     "order": "order",
     "force_scale": "force_scale",
 }
+#: The default of each argument of ``ALDSGD`` other than its base algorithm.
+_DEFAULTS = {name: each.default for name, each in inspect.signature(ALDSGD).parameters.items() if name != "core"}
 #: The constants of the bound that depend on the problem, with their symbols.
 CONSTANTS = {"smoothness": "L", "sigma": "σ", "zeta": "ζ", "gap": "Δ"}
 Graph = str | os.PathLike | Topology | Schedule
@@ -45,64 +48,66 @@ class CheckOptions:
 
     The method is AL-DSGD if an argument of its leaders is given, or none of ``graph``, ``matrix`` and ``method``.
     Otherwise it is ``method``, or the base algorithm. The leaders' arguments default to those of ``ALDSGD``.
+    ``python -m experiments.check_assumptions --help all`` explains the arguments that are not listed here.
 
     Args:
         graph: a name such as "ring", the path of a graph file, a ``Topology``, a networkx graph, or a list of these
             that rotate. It may also be a schedule such as "one_peer". The default is the paper's 100 % graphs.
-        workers: the number of workers, for a graph whose name does not fix it; 8 by default.
-        graphs: how many rotating copies of ``graph`` to use: 2 in the paper's setting, otherwise 1.
-        rotation: "uniform" (A, B, C, A, ...), which is the default here and in training, or "released" (the order in
-            the authors' code, which restarts with each epoch).
-        base: the base algorithm, "dpsgd", "authors" or "matcha". The default is "authors" in the paper's setting and
-            "dpsgd" if ``graph``, ``matrix`` or ``method`` is given.
-        budget: MATCHA's communication budget in (0, 1]; 0.5 by default.
-        alpha: the weight of an edge in W = I - alpha * Laplacian. The default is the value that training uses.
         matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, a function
             of the step, or the result of a probe. Without ``graph``, the nonzero entries define the edges.
         method: a synchronous method whose matrices are checked: a name, "module:Class", a class or an ``Algorithm``.
             As in ``compare``, a class is built on ``graph``, and a pair such as (Mine, {"p1": 0.1}) has its options.
         method_options: the options of a method that is given by its name or class, such as {"tau": 4}.
-        period: the number of steps after which ``matrix`` repeats. By default, it is detected.
-        zero_below: weights below this size are not edges. By default, a solver's near-zeros are detected.
-        exact_weights: whether to check the weights as they are, without correcting rounded ones or detecting
-            near-zeros. A probe's weights are always checked in this way.
-        w_n, w_tau: the averaging weights of the lowest-loss leader and the highest-degree leader.
-        lambda_n, lambda_tau: the strengths of the pull toward these leaders.
-        order: "released" (average, then pull, as in the authors' code) or "printed" (pull, then average).
-        force_scale: in the printed order, "lr" multiplies the pull by the learning rate and "one" does not.
-        lr: the learning rate.
-        smoothness, sigma, zeta, gap, steps: L, sigma, zeta, F(start) - min F and K in the convergence bound. The first
-            four have no default. A method, or a function of the step, is judged over a run of K steps.
 
     Raises:
         ConfigError: a value is impossible, or two values contradict each other.
     """
 
     graph: Graph | Sequence[Graph] | None = None
-    workers: int | None = None
-    graphs: int | None = None
-    rotation: str | None = None
-    base: str | None = None
-    budget: float | None = None
-    alpha: float | None = None
     matrix: Any = None
     method: str | type | Algorithm | None = None
     method_options: Mapping[str, Any] | None = None
-    period: int | None = None
-    zero_below: float | None = None
-    exact_weights: bool = False
-    w_n: float | None = None
-    w_tau: float | None = None
-    lambda_n: float | None = None
-    lambda_tau: float | None = None
-    order: str | None = None
-    force_scale: str | None = None
-    lr: float = 0.4
-    smoothness: float | None = None
-    sigma: float | None = None
-    zeta: float | None = None
-    gap: float | None = None
-    steps: int = EPOCHS * STEPS_PER_EPOCH
+    period: int | None = option(
+        None, "steps after which --matrix or --probe repeats (default: detected), or the option of the method"
+    )
+    zero_below: float | None = option(None, "smaller weights are not edges (default: detected)")
+    exact_weights: bool = option(False, "check the weights as they are, without correcting rounded ones")
+    workers: int | None = option(None, f"number of workers for a graph such as ring, 2 to {MOST_WORKERS} (default: 8)")
+    graphs: int | None = option(None, "number of rotating copies of the graph (default: 1; 2 without --graph)")
+    rotation: str | None = option(
+        None,
+        "order of the rotating graphs: A, B, C, A, ... or that of the authors' code (default: uniform, as in training)",
+        ("uniform", "released"),
+    )
+    base: str | None = option(
+        None,
+        "'dpsgd' uses every edge at every step, 'authors' alternates between the first two matchings as the authors' "
+        "code does, and 'matcha' activates matchings at random (default: dpsgd; authors without --graph)",
+    )
+    budget: float | None = option(None, "MATCHA's communication budget, in (0, 1] (default: 0.5)")
+    alpha: float | None = option(None, "edge weight in W = I - alpha * Laplacian (default: the value in training)")
+    w_n: float | None = option(None, f"averaging weight of the lowest-loss leader (default: {_DEFAULTS['c1']})")
+    w_tau: float | None = option(None, f"averaging weight of the highest-degree leader (default: {_DEFAULTS['c2']})")
+    lambda_n: float | None = option(None, f"pull toward the lowest-loss leader (default: {_DEFAULTS['p1']})")
+    lambda_tau: float | None = option(None, f"pull toward the highest-degree leader (default: {_DEFAULTS['p2']})")
+    order: str | None = option(
+        None,
+        "'released' averages and then pulls, as the authors' code does; 'printed' pulls and then averages, as "
+        f"summaries of the paper describe (default: {_DEFAULTS['order']})",
+    )
+    force_scale: str | None = option(
+        None, f"the printed order multiplies the pull by 'lr' or by 'one' (default: {_DEFAULTS['force_scale']})"
+    )
+    lr: float = option(0.4, "eta, the learning rate")
+    smoothness: float | None = option(None, "L, the Lipschitz constant of each worker's gradient")
+    sigma: float | None = option(None, "sigma, the standard deviation of a stochastic gradient")
+    zeta: float | None = option(None, "zeta, the RMS difference between a worker's gradient and the global gradient")
+    gap: float | None = option(None, "Delta, the initial loss minus the minimum loss")
+    steps: int = option(
+        EPOCHS * STEPS_PER_EPOCH,
+        f"K, the number of steps of the run, which is judged phase by phase (default: {EPOCHS * STEPS_PER_EPOCH}, "
+        f"{EPOCHS} epochs); with --probe, the number of steps to record (default: 256)",
+    )
 
     def __post_init__(self) -> None:
         match self.method:
@@ -186,13 +191,13 @@ class CheckOptions:
             return self._uses_default_graph or bool(self._leader_arguments)
         options = self.method_options or {}
         of_base = ("core", "budget") if options.get("core") in MODELLED_BASES.values() else ()
-        return self.method == "aldsgd" and set(options) <= {*defaults_of_aldsgd(), "timing", *of_base}
+        return self.method == "aldsgd" and set(options) <= {*_DEFAULTS, "timing", *of_base}
 
-    def _of_base(self, field: str, option: str) -> Any:
+    def _of_base(self, field: str, name: str) -> Any:
         """Return a field about the base algorithm, or else the option of the method with the same meaning."""
         value = getattr(self, field)
         is_option = value is None and (self._is_aldsgd_on_base or self.method == "matcha")
-        return (self.method_options or {}).get(option) if is_option else value
+        return (self.method_options or {}).get(name) if is_option else value
 
     @property
     def has_custom_method(self) -> bool:
@@ -252,8 +257,3 @@ class CheckOptions:
         if isinstance(self.method, str | None):
             return self.method or ""
         return (self.method if isinstance(self.method, type) else type(self.method)).__name__
-
-
-def defaults_of_aldsgd() -> dict[str, Any]:
-    """Return the default of each argument of ``ALDSGD`` other than its base algorithm."""
-    return {name: each.default for name, each in inspect.signature(ALDSGD).parameters.items() if name != "core"}

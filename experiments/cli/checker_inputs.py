@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Collection
+from dataclasses import fields
 from typing import Any
 
 import numpy as np
@@ -19,6 +20,7 @@ from aldsgd.theory.sequence import split_array_name
 from aldsgd.theory.setting import Setting
 from aldsgd.tracking.users_modules import imported, of_the_user
 from aldsgd.training.signals import signals_as_exceptions
+from experiments.running.options import read_fields
 from experiments.running.run_options import read_method_options
 
 #: Each constant of the bound, as its field of ``Setting``, its symbol and its field of ``Constants``.
@@ -43,6 +45,10 @@ def with_method_options(parsed: argparse.Namespace) -> dict[str, Any]:
     The flags that this command shares with methods, such as --period, go to a method that has such an option.
     """
     options = vars(parsed)
+    options |= read_fields(parsed, Setting)
+    for field in fields(Setting):
+        if options.get(field.name) is None:
+            options.pop(field.name, None)
     name, given = options.get("method", ""), dict(options.pop("method_options", ()))
 
     def hand_over(field: str, option: str) -> None:

@@ -437,7 +437,7 @@ def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
     "arguments, message",
     [
         ("--alpha -1", "alpha must be a number from 0"),
-        ("--w-n nan", "w_n must be a number"),
+        ("--w-n nan", "--w-n nan cannot be read"),
         ("--lr 0", "lr must be a number"),
         ("--steps 0", "steps must be a number"),
         ("--graphs 0", "graphs = 0"),
