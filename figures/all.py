@@ -1,11 +1,4 @@
-"""Draw every figure that the recorded results allow: those of the experiments and of the theory.
-
-python -m figures.all                                     all figures, into my_figures
-python -m figures.all --paper                             the paper's six figures
-python -m figures.all --page                              the same with their tables, on one page
-python -m figures.all --only sparsity theory_floor        the figures of some scripts
-python -m figures.all --only sparsity.cpu                 from preset cpu instead of the default one
-"""
+"""Draw every figure that the recorded results allow. ``figures/options.py`` has the help text, with examples."""
 
 import os
 import sys

@@ -1,18 +1,16 @@
 """Read and check the matplotlib style that a user gives with ``--style``."""
 
-import logging
 import os
-import tempfile
+import re
 import warnings
 from collections.abc import Mapping
-from logging.handlers import BufferingHandler
 from pathlib import Path
 from typing import Any
 
 import matplotlib.style
 from matplotlib import font_manager
 
-from aldsgd.files.encodings import content_of, text_of
+from aldsgd.files.encodings import read_text
 from aldsgd.plots.widths import WIDTH_RANGE
 from aldsgd.support.errors import ConfigError, one_line, plain
 
@@ -23,24 +21,14 @@ _MOST_BYTES, _MOST_POINTS, _MOST_DPI = 2**20, 100, 1200
 
 
 def _parse_style(path: Path) -> dict[str, Any]:
-    if not os.path.isfile(path):
-        raise ConfigError(f"--style {path} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
-    content = content_of(path, _MOST_BYTES)
-    logger, problems = logging.getLogger("matplotlib"), BufferingHandler(_MOST_BYTES)
-    with tempfile.TemporaryDirectory() as folder:
-        copy = Path(folder, "style")  # matplotlib reads only UTF-8, and only logs what it cannot read
-        copy.write_text(text_of(content, path)[0], encoding="utf-8")
-        logger.addHandler(problems)
-        try:
-            settings = dict(matplotlib.rc_params_from_file(copy, use_default_template=False))
-        finally:
-            logger.removeHandler(problems)
-    messages = [" ".join(record.getMessage().split()) for record in problems.buffer]
-    for message in messages:
-        if not message.startswith("Duplicate key"):
-            cause = message.partition(" You probably need")[0].replace(f" in file {copy!r}", "")
-            raise ConfigError(f"--style {path} cannot be read: {plain(cause.replace(f' in file {copy}', ''))}")
-    return settings
+    """Raises ValueError for a bad line. matplotlib's own reader would only log it, and knows only UTF-8."""
+    settings = matplotlib.RcParams()
+    for line in re.findall(r'(?m)^[ \t]*([^#\s](?:"[^"\n]*"|[^#\n])*)', read_text(path, _MOST_BYTES)):
+        key, _, value = map(str.strip, line.partition(":"))
+        if key not in settings.validate:
+            raise ValueError(f"{plain(line)} does not begin with one of matplotlib's settings and a colon")
+        settings[key] = re.sub(r'^"(.*)"$', r"\1", value)
+    return dict(settings)
 
 
 def _installed_fonts(settings: Mapping[str, Any]) -> list[str]:
@@ -56,10 +44,8 @@ def _installed_fonts(settings: Mapping[str, Any]) -> list[str]:
     return installed or ["DejaVu Sans"]
 
 
-def read_style(name: Path | str) -> dict[str, Any]:
-    """Return the settings of a matplotlib style file or of a built-in style. Raises ConfigError for an invalid one."""
-    is_built_in = str(name) in matplotlib.style.library and not os.path.isfile(name)
-    settings = dict(matplotlib.style.library[str(name)]) if is_built_in else _parse_style(Path(name))
+def _checked(settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the settings that the figures can follow. Raises ValueError for a size that cannot be drawn."""
     if settings.get("text.usetex"):
         warnings.warn("the style's text.usetex is ignored: matplotlib typesets the labels itself", stacklevel=2)
     settings = {key: value for key, value in settings.items() if key not in _FIXED}
@@ -69,8 +55,15 @@ def read_style(name: Path | str) -> dict[str, Any]:
     limits += [("figure width", settings["figure.figsize"][0], *WIDTH_RANGE)] if "figure.figsize" in settings else []
     for what, value, least, most in limits:
         if value != "figure" and not least <= value <= most:
-            raise ConfigError(f"--style {name}: the {what} must be from {least:g} to {most:g}, not {value:g}")
+            raise ValueError(f"the {what} must be from {least:g} to {most:g}, not {value:g}")
+    return settings | {"font.family": _installed_fonts(settings)}
+
+
+def read_style(name: Path | str) -> dict[str, Any]:
+    """Return the settings of a matplotlib style file or of a built-in style. Raises ConfigError for an invalid one."""
+    if not os.path.isfile(name) and str(name) not in matplotlib.style.library:
+        raise ConfigError(f"--style {name} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
     try:
-        return settings | {"font.family": _installed_fonts(settings)}
+        return _checked(_parse_style(Path(name)) if os.path.isfile(name) else matplotlib.style.library[str(name)])
     except ValueError as error:
         raise ConfigError(f"--style {name} cannot be used: {one_line(error)}") from None

@@ -35,7 +35,6 @@ IN_TEXT = re.compile("|".join([_MATH, *map(re.escape, LATEX), "-(?=-)|'(?=')", r
 FOR_PRINT = {
     r"^[a-z][\w.]*: ": "",
     r"; docs/\w+\.md has the measurement": "",
-    r" \(`experiments\.\w+`\)": "",
     r": [\w/]+\.(py|md|toml)(?=\.( |$))": ": see the repository",
 }
 

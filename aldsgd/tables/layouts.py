@@ -7,7 +7,27 @@ from typing import Any
 
 from aldsgd.support.statistics import Interval
 from aldsgd.tables.cells import Cell, Estimate, Table, holds_text, is_heading
-from aldsgd.tables.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph
+from aldsgd.tables.escaping import escape_formula, printable
+
+#: Characters that begin inline markup. An underscore inside a word and a lone bracket or ampersand begin none.
+_INLINE_MARKUP = re.compile(r"[`*$~]|\\(?![^\W_])|(?<![^\W_])_|_(?![^\W_])|<(?=\S)|(?<=<)!|&(?=#?\w+;)|(?<=\])[(:\[]")
+_BLOCK_MARKUP = re.compile(r"^(\d*)((?<=\d)[.)](?= )|(?<!\d)[#>+=-])")
+_FORMULA_IN_LINE = re.compile(r'([,;])(?=[ "]*[=@]|"*[+-])')
+
+
+def escape_markdown(text: str) -> str:
+    """Return Markdown that shows this text within a line."""
+    return _INLINE_MARKUP.sub(r"\\\g<0>", printable(text))
+
+
+def escape_paragraph(text: str) -> str:
+    """Return Markdown that shows this text as a paragraph, and not as a heading, a list or a quotation."""
+    return _BLOCK_MARKUP.sub(r"\1\\\2", escape_markdown(text.lstrip()))
+
+
+def escape_comment(text: str) -> str:
+    """Return the text for a comment line of a CSV file, which a spreadsheet splits into cells like any other line."""
+    return _FORMULA_IN_LINE.sub(r"\1'", printable(text))
 
 
 def _marked_up_cells(line: list[str]) -> list[str]:

@@ -123,7 +123,16 @@ def describe_seeds(runs: pd.DataFrame, keys: Sequence[str]) -> str:
 def mean_lines(
     runs: pd.DataFrame, columns: Mapping[str, Column], keys: Sequence[str] = ("method",), *, with_seeds: bool = False
 ) -> list[Line]:
-    """Return the rows of ``means_table``, for a table that has further rows or another arrangement."""
+    """Return the means over seeds, with rows and blocks in the order of the frame.
+
+    Args:
+        runs: One row per run, with ``seed``, the keys and the quantities. Optional columns are ``diverged``;
+            ``block``, the heading above the rows that are compared with each other; and ``only_gains``, which is True
+            for a row whose other cells stay blank.
+        columns: The name of each quantity, which is also its heading -> how it is written.
+        keys: The columns that name a row. A baseline is named by the first.
+        with_seeds: Whether a column counts each row's seeds.
+    """
     # Plain dictionaries, since slicing a frame for each of thousands of cells takes seconds.
     needed = {"block", "diverged", "only_gains", "seed", *keys, *columns, *(column.over for column in columns.values())}
     blocks: dict[str, dict[tuple[str, ...], list[_Run]]] = {}
@@ -152,27 +161,3 @@ def table_of_lines(caption: str, lines: Sequence[Mapping[str, Cell | str]], **fi
     is_marked = any(isinstance(cell, Estimate) and "diverged" in str(cell) for line in lines for cell in line.values())
     caption += f" {DIVERGED}" * (is_marked and "diverged" not in caption)
     return Table.of(caption, lines, **{"concise": True, **fields})
-
-
-def means_table(
-    runs: pd.DataFrame,
-    columns: Mapping[str, Column],
-    caption: str,
-    keys: Sequence[str] = ("method",),
-    *,
-    with_seeds: bool = False,
-    **fields: Any,
-) -> Table:
-    """Return the means over seeds, with rows and blocks in the order of the frame.
-
-    Args:
-        runs: One row per run, with ``seed``, the keys and the quantities. Optional columns are ``diverged``;
-            ``block``, the heading above the rows that are compared with each other; and ``only_gains``, which is True
-            for a row whose other cells stay blank.
-        columns: The name of each quantity, which is also its heading -> how it is written.
-        caption: One paragraph.
-        keys: The columns that name a row. A baseline is named by the first.
-        with_seeds: Whether a column counts each row's seeds.
-        **fields: Further fields of the ``Table``, such as its ``title``.
-    """
-    return table_of_lines(caption, mean_lines(runs, columns, keys, with_seeds=with_seeds), **fields)

@@ -1,6 +1,5 @@
 """Replace the page in a folder. The folder is sent to others, so nothing of an earlier page may stay in it."""
 
-import hashlib
 import json
 import sys
 from contextlib import suppress
@@ -8,12 +7,12 @@ from pathlib import Path
 from urllib.parse import quote
 
 from aldsgd.support.errors import amount, plain
-from aldsgd.support.outputs import LIST_OF_OUTPUTS, write_output
+from aldsgd.support.outputs import LIST_OF_OUTPUTS, is_output, write_output
 
 INDEX = "index.html"
 #: The subfolder for the files that only the page refers to.
 ASSETS = "page"
-#: Lists the name and the hash of each file of the page. A file that differs from it is the user's, and is not deleted.
+#: Lists the files of the page, which may share its folder with the figures of other commands.
 _MANIFEST = f"{ASSETS}/files.json"
 
 
@@ -24,21 +23,14 @@ def _files_in(folder: Path) -> dict[str, Path]:
     return {path.relative_to(folder).as_posix(): path for path in files}
 
 
-def _hash(path: Path) -> str:
-    return hashlib.sha256(path.read_bytes()).hexdigest()
-
-
 def _remove_earlier_page(out: Path) -> None:
     """Delete its unchanged files. One that a viewer holds open stays, and is reported later."""
-    try:
-        hashes = dict(json.loads((out / _MANIFEST).read_bytes()))
-    except (OSError, ValueError, TypeError):
-        return
-    for name, path in _files_in(out).items():
-        with suppress(OSError):
-            if name in hashes and hashes[name] == _hash(path):
-                path.unlink()
-                (out / _MANIFEST).unlink(missing_ok=True)  # a file that matches it shows that it is ours
+    with suppress(OSError, ValueError, TypeError):
+        names = {*json.loads((out / _MANIFEST).read_bytes())}
+        for name, path in _files_in(out).items():
+            with suppress(OSError):
+                if name in names and is_output(path):
+                    path.unlink()
 
 
 def replace_page(built: Path, out: Path) -> dict[str, Path]:
@@ -54,8 +46,8 @@ def replace_page(built: Path, out: Path) -> dict[str, Path]:
             page = page.replace(_link(name), _link(copies[name].relative_to(out).as_posix()))
         copies[INDEX] = write_output(out / INDEX, page)
     finally:  # so that the next build also finds the files of an interrupted one
-        hashes = {path.relative_to(out).as_posix(): _hash(path) for path in copies.values()}
-        manifest = write_output(out / _MANIFEST, f"{json.dumps(hashes, indent=1)}\n".encode())
+        names = [path.relative_to(out).as_posix() for path in copies.values()]
+        manifest = write_output(out / _MANIFEST, f"{json.dumps(names, indent=1)}\n".encode())
     if others := [name for name, path in _files_in(out).items() if path not in (*copies.values(), manifest)]:
         print(
             f"note: beside the page, {out} has {amount(len(others), 'other file')}, such as {plain(others[0])}",

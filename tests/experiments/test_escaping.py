@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 from markdown_it import MarkdownIt
 
 from aldsgd.tables.cells import Table
-from aldsgd.tables.escaping import escape_formula, escape_paragraph
-from aldsgd.tables.layouts import to_csv, to_markdown
+from aldsgd.tables.escaping import escape_formula
+from aldsgd.tables.layouts import escape_paragraph, to_csv, to_markdown
 from experiments.report.layouts import to_latex, to_terminal
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 

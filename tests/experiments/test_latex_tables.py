@@ -56,7 +56,7 @@ def test_coefficients_are_set_as_symbols_and_other_names_as_text():
 
 
 def test_a_printed_caption_has_no_internal_names():
-    caption = "gain: the worst worker's gain (`experiments.sparsity`). Every measure: CLAIMS.md."
+    caption = "gain: the worst worker's gain. Every measure: CLAIMS.md."
     assert for_print(caption) == "The worst worker's gain. Every measure: see the repository."
 
 

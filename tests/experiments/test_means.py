@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from aldsgd.tables.layouts import to_csv
-from aldsgd.tables.means import DIVERGED, GAIN, Column, means_table
+from aldsgd.tables.means import DIVERGED, GAIN, Column, mean_lines, table_of_lines
 
 
 @pytest.fixture
@@ -26,7 +26,9 @@ def runs() -> pd.DataFrame:
 
 
 def test_means_have_students_interval(runs):
-    table = means_table(runs, {"worst": Column(interval=True, better="higher"), "gain": GAIN}, "Caption.")
+    table = table_of_lines(
+        "Caption.", mean_lines(runs, {"worst": Column(interval=True, better="higher"), "gain": GAIN})
+    )
     assert table.text[1:] == [
         ["**Ring (3 seeds)**", "", ""],
         ["base", "81.0 ± 2.5", ""],
@@ -44,7 +46,7 @@ def test_means_have_students_interval(runs):
 )
 def test_a_diverged_seed_leaves_no_mean(runs, run, expected):
     runs.loc[run, "diverged"] = True  # its numbers are finite
-    table = means_table(runs, {"worst": Column(), "gain": GAIN}, "Caption.")
+    table = table_of_lines("Caption.", mean_lines(runs, {"worst": Column(), "gain": GAIN}))
     assert table.text[2:] == expected and DIVERGED in table.caption
     numbers = pd.read_csv(io.StringIO(to_csv(table)), comment="#").iloc[run // 3]
     assert math.isnan(numbers["worst, mean"]) and numbers["worst"] == "1 of 3 diverged"
@@ -52,10 +54,10 @@ def test_a_diverged_seed_leaves_no_mean(runs, run, expected):
 
 def test_no_seed_is_dropped_in_silence(runs):
     runs.loc[4, ["worst", "gain"]] = math.nan
-    table = means_table(runs, {"worst": Column(is_cost=True), "gain": GAIN}, "")
+    table = table_of_lines("", mean_lines(runs, {"worst": Column(is_cost=True), "gain": GAIN}))
     assert table.text[3] == ["led", "1 of 3 seeds miss it", "+3.00 ± 12.71 (n = 2)"]
 
 
 def test_a_seed_counts_once(runs):
     with pytest.raises(ValueError, match="a seed twice"):
-        means_table(pd.concat([runs, runs]), {"worst": Column()}, "")
+        table_of_lines("", mean_lines(pd.concat([runs, runs]), {"worst": Column()}))

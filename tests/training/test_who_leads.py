@@ -234,8 +234,8 @@ def test_a_comparison_under_label_skew_draws_one_seed_and_names_it():
     default, first, second = (comparison.plot_leaders(seed=seed) for seed in (None, 3, 4))
     for figure, seed in ((default, 3), (first, 3), (second, 4)):
         assert figure.axes[0].get_title().endswith(f", seed {seed}") and figure.axes[0].get_title().count("seed") == 1
-        own = comparison.frame.query("seed == @seed and epoch == 1").dropna(subset=["worker", COLUMNS[0]])
-        np.testing.assert_allclose(heat_maps(figure)[0][:, 0], own[COLUMNS[0]] / own["step"])
+        _, with_leaders = comparison.runs.values()
+        np.testing.assert_allclose(heat_maps(figure), heat_maps(draw_leaders([("", with_leaders[seed])])))
     assert not np.allclose(heat_maps(first), heat_maps(second))
     with pytest.raises(ConfigError, match="no seed 5; they have: 3, 4"):
         comparison.plot_leaders(seed=5)

@@ -8,7 +8,7 @@ import pandas as pd
 from aldsgd.logs import describe_missing, drop_epochs, first_at_target, target_accuracy
 from aldsgd.records.listings import MissingRuns
 from aldsgd.tables.cells import Table
-from aldsgd.tables.means import ACCURACY, Column, means_table
+from aldsgd.tables.means import ACCURACY, Column, mean_lines, table_of_lines
 from aldsgd.tables.setting import level_name, listed
 from experiments.report.paper.full_size import TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.rules import Verdict
@@ -121,4 +121,5 @@ def curves_table(root: Path) -> Table:
         "until it stays above it."
     )
     columns |= {"GB to reach": gigabytes, "GB to stay": gigabytes}
-    return means_table(runs, columns, f"{subject} {describe_curves(points)}", ("graphs", "method"), with_seeds=True)
+    lines = mean_lines(runs, columns, ("graphs", "method"), with_seeds=True)
+    return table_of_lines(f"{subject} {describe_curves(points)}", lines)

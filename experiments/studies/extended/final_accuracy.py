@@ -22,7 +22,7 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import position
 from aldsgd.tables.cells import Table
 from aldsgd.tables.headings import shown_label
-from aldsgd.tables.means import Line, means_table, table_of_lines
+from aldsgd.tables.means import Line, mean_lines, table_of_lines
 from aldsgd.tables.paired import Measure
 from aldsgd.tables.setting import describe_setting, listed
 from experiments.report.evaluations import (
@@ -95,7 +95,8 @@ def batchnorm(root: Path) -> Table:
         "augmented training images. The worst worker is determined separately for each kind."
     )
     shown = runs.assign(method=runs["variant"].map(shown_label), **{name: each for name, (each, _) in columns.items()})
-    return means_table(shown, {name: form for name, (_, form) in columns.items()}, f"{describe_setting(runs)} {note}")
+    lines = mean_lines(shown, {name: form for name, (_, form) in columns.items()})
+    return table_of_lines(f"{describe_setting(runs)} {note}", lines)
 
 
 def same_graphs(root: Path) -> Table:
