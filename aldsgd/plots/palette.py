@@ -14,7 +14,7 @@ import pandas as pd
 from matplotlib.colors import to_rgb
 from matplotlib.lines import Line2D
 
-from aldsgd.plots.sheets import users_cycle
+from aldsgd.plots.sheets import USER_STYLE
 
 
 class Look(NamedTuple):
@@ -82,7 +82,7 @@ def looks(log: pd.DataFrame, column: str = "method") -> dict[str, Look]:
 
 def color(index: int, default: Any) -> Any:
     """Return the colour at this place of the user's style, or the default if the style has none."""
-    cycle = users_cycle()
+    cycle = list(USER_STYLE.get().get("axes.prop_cycle", ()))
     return cycle[index % len(cycle)].get("color", default) if cycle else default
 
 

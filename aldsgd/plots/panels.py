@@ -183,7 +183,9 @@ def finish(figure: Figure, log: pd.DataFrame, frame: pd.DataFrame, *sentences: s
         figure.set_figheight(min(figure.get_figheight(), COLUMN_HEIGHT * max(1, sheets.magnification())))
     style.letter_panels(figure)
     for axes in figure.axes:
-        style.within_percent(axes)
+        for axis, limit in ((axes.xaxis, axes.set_xlim), (axes.yaxis, axes.set_ylim)):
+            if axis.get_label_text().endswith("(%)"):
+                limit(*np.clip(axis.get_view_interval(), -2, 102))
     counts = log.groupby(logs.METHOD)["seed"].nunique()
     seeds = f"Values are means over {span(counts)} seeds, and {intervals} give 95 % intervals."
     setting, (graph, edges) = describe_setting(log), log.iloc[0][["graph", "edges"]]

@@ -10,6 +10,7 @@ from contextlib import AbstractContextManager, contextmanager
 from contextvars import ContextVar
 from importlib import import_module
 from pathlib import Path
+from types import MappingProxyType
 from typing import Any
 
 import matplotlib.style
@@ -74,17 +75,18 @@ _LENGTHS = (
     *(f"{axis}tick.major.{length}" for axis in "xy" for length in ("width", "size", "pad")),
 )
 _DESIGN_POINTS = 7
-_USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings", default=None)
+#: The settings of the user's style, with all of its text sizes in points.
+USER_STYLE: ContextVar[Mapping[str, Any]] = ContextVar("user_style", default=MappingProxyType({}))
 
 
 @contextmanager
 def restyled(settings: Mapping[str, Any]) -> Iterator[None]:
     """Apply matplotlib settings, such as those of a style file, to the figures that are made within the block."""
-    token = _USER_SETTINGS.set(settings)
+    token = USER_STYLE.set({**settings, **_text_sizes(settings)})
     try:
         yield
     finally:
-        _USER_SETTINGS.reset(token)
+        USER_STYLE.reset(token)
 
 
 @contextmanager
@@ -96,15 +98,6 @@ def requested(width: float | None, style: Path | None) -> Iterator[float]:
         if width < (enough := _CROWDED_BELOW * _magnification(width)) - 0.01:
             warnings.warn(f"labels of this size may overlap below --width {enough:.1f}", stacklevel=3)
         yield width
-
-
-def _user_settings() -> Mapping[str, Any]:
-    return _USER_SETTINGS.get() or {}
-
-
-def users_cycle() -> list[dict[str, Any]]:
-    """Return the entries of ``axes.prop_cycle`` in the user's style. It is empty if the style has none."""
-    return list(_user_settings().get("axes.prop_cycle", ()))
 
 
 def _text_sizes(settings: Mapping[str, Any]) -> dict[str, float]:
@@ -119,9 +112,9 @@ def _text_sizes(settings: Mapping[str, Any]) -> dict[str, float]:
 
 
 def _magnification(width: float) -> float:
-    sizes = _text_sizes(_user_settings())
-    sizes.pop("axes.titlesize", None)  # titles are wrapped to fit
-    return max(sizes.values()) / _DESIGN_POINTS if sizes else min(1.0, width / _CROWDED_BELOW)
+    """Titles do not count, because they are wrapped to fit."""
+    sizes = [size for key, size in USER_STYLE.get().items() if key in _TEXT_SIZES and key != "axes.titlesize"]
+    return max(sizes) / _DESIGN_POINTS if sizes else min(1.0, width / _CROWDED_BELOW)
 
 
 def magnification() -> float:
@@ -142,7 +135,7 @@ def figure_size(height: float) -> tuple[float, float]:
 
 def small(points: float = SMALLEST) -> float:
     """Return the size of a note that was designed with so many points. A user's size of tick labels replaces it."""
-    return _text_sizes(_user_settings()).get("xtick.labelsize", points * magnification())
+    return USER_STYLE.get().get("xtick.labelsize", points * magnification())
 
 
 def sheet(width: float = PAGE_WIDTH) -> AbstractContextManager:
@@ -154,20 +147,20 @@ def sheet(width: float = PAGE_WIDTH) -> AbstractContextManager:
     factor = _magnification(width)
     designed = {**matplotlib.rcParamsDefault, **settings}
     settings |= {key: factor * designed[key] for key in (*_TEXT_SIZES, *_LENGTHS)}
-    settings |= {**_user_settings(), **_text_sizes(_user_settings()), "figure.figsize": (width, width)}
+    settings |= {**USER_STYLE.get(), "figure.figsize": (width, width)}
     return matplotlib.style.context(["default", settings])
 
 
 def lower_to_style(figure: Figure, least: float) -> None:
     """Lower a figure to the height in the user's style, unless less than the share ``least`` of it would remain."""
-    width, height = _user_settings().get("figure.figsize", (None, None))
+    width, height = USER_STYLE.get().get("figure.figsize", (None, None))
     if width == figure.get_figwidth() and not narrow() and least <= height / figure.get_figheight() < 1:
         figure.set_figheight(height)
 
 
 def warn_if_too_high(figure: Figure, name: str) -> None:
     """Warn if the panels of a figure need more height than the user's style gives for its width."""
-    width, height = _user_settings().get("figure.figsize", (None, None))
+    width, height = USER_STYLE.get().get("figure.figsize", (None, None))
     if width == figure.get_figwidth() and figure.get_figheight() > height:
         warnings.warn(
             f"{name} is {figure.get_figheight():.1f} inches high instead of {height:g}; smaller text makes it lower",
@@ -186,7 +179,7 @@ def magnify_marks(figure: Figure) -> None:
         if isinstance(artist, Line2D):
             artist.set_markersize(factor * artist.get_markersize())
             artist.set_markeredgewidth(factor * artist.get_markeredgewidth())
-            if artist.get_linewidth() != _user_settings().get("lines.linewidth"):
+            if artist.get_linewidth() != USER_STYLE.get().get("lines.linewidth"):
                 artist.set_linewidth(factor * artist.get_linewidth())
         elif isinstance(artist, LineCollection):
             artist.set_linewidth([factor * width for width in artist.get_linewidth()])

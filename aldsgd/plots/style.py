@@ -38,7 +38,7 @@ from aldsgd.tables.latex_text import figure_caption
 Plot = Callable[[pd.DataFrame], Figure]
 MOST_PIECES = 5  # lines into which one word is broken
 #: The formats of a figure, with the metadata that would make two files of the same figure differ.
-_LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",)}
+_LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",), ".svg": ("Date", "Creator")}
 # Colours of no method: of what is not one, and of what went wrong or was claimed.
 INK, ALERT = "0.25", "#C00000"
 #: What is beside the point of a figure: its curves.
@@ -177,14 +177,6 @@ def caption_of(fig: Figure) -> str:
     return " ".join(f"{sentence.rstrip('.')}." for sentence in sentences)
 
 
-def within_percent(axes: Axes) -> None:
-    """Cut the axes whose label ends with "(%)" at 0 and 100, which an interval of few seeds may pass."""
-    for axis, limit in ((axes.xaxis, axes.set_xlim), (axes.yaxis, axes.set_ylim)):
-        if axis.get_label_text().endswith("(%)"):
-            low, high = axis.get_view_interval()
-            limit(max(low, -2), min(high, 102))
-
-
 def epoch_axis(axes: Axes) -> None:
     """A horizontal axis of whole epochs."""
     axes.set_xlabel("epoch")
@@ -192,11 +184,10 @@ def epoch_axis(axes: Axes) -> None:
     axes.xaxis.set_major_locator(MaxNLocator("auto", integer=True, steps=[1, 2, 5, 10]))
 
 
-def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, note: str = "", **options) -> None:
-    """Add a legend below all panels, in at most so many columns, and a note to the caption."""
+def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, **options) -> None:
+    """Add a legend below all panels, in at most so many columns."""
     if narrow():
         options = {"handlelength": 1.6, "columnspacing": 0.8, "handletextpad": 0.5, "borderpad": 0.1} | options
-    caption(fig, note)
     for count in range(min(columns, len(handles)), 0, -1):
         if count > -(-len(handles) // -(-len(handles) // count)):  # a column would stay empty, or nearly so
             continue
@@ -209,19 +200,18 @@ def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, note: str = ""
         fig.set_figheight(fig.get_figheight() + box.height / fig.dpi)
 
 
-def lay_out(fig: Figure, dpi: float | None = None) -> None:
+def lay_out(fig: Figure) -> None:
     """Tidy a figure and fix the positions of its panels, which every format that is saved would otherwise compute."""
     tidy(fig)
     if (engine := fig.get_layout_engine()) is not None:
-        # Text is hinted in a PNG file, and so is wider there than in a PDF file.
-        if (resolution := dpi or rcParams["savefig.dpi"]) != "figure":
-            fig.set_dpi(resolution)
+        if rcParams["savefig.dpi"] != "figure":  # text is hinted in a PNG file, and so is wider than in a PDF file
+            fig.set_dpi(rcParams["savefig.dpi"])
         engine.execute(fig)
         fig.set_layout_engine(None)
 
 
 def render(fig: Figure, suffix: str) -> bytes:
-    """Return a figure as the content of a ".pdf" or ".png" file."""
+    """Return a figure as the content of a ".pdf", ".png" or ".svg" file."""
     made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
     fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(_LEFT_OUT[suffix]))
     return made.getvalue()
@@ -234,7 +224,7 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     """
     lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
-    written = [write_output(Path(f"{stem}{suffix}"), render(fig, suffix)) for suffix in _LEFT_OUT]
+    written = [write_output(Path(f"{stem}{suffix}"), render(fig, suffix)) for suffix in (".pdf", ".png")]
     if text := caption_of(fig):
         write_output(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
         write_output(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())

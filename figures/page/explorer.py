@@ -1,7 +1,6 @@
 """Every choice of sparsity, base algorithm and number of graphs that the top of the page offers."""
 
 import base64
-import io
 from collections.abc import Iterator
 from itertools import product
 from pathlib import Path
@@ -58,11 +57,10 @@ def controls() -> dict[str, dict[str, str]]:
 
 def _draw_image(setting: Setting) -> str:
     """Return the drawing of a schedule as a data URL."""
-    with restyled({"svg.hashsalt": "aldsgd"}), style.sheet():  # the salt makes the file reproducible
+    with restyled({"svg.hashsalt": "aldsgd", "savefig.transparent": True}), style.sheet():  # the salt fixes the ids
         figure = Figure(figsize=(1.45, 1.45))
         draw_schedule(figure.add_axes((0, 0, 1, 1)), setting)
-        figure.savefig(svg := io.BytesIO(), format="svg", transparent=True, metadata=dict.fromkeys(("Date", "Creator")))
-    return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
+        return f"data:image/svg+xml;base64,{base64.b64encode(style.render(figure, '.svg')).decode()}"
 
 
 def _means(accuracies: pd.DataFrame, scale: int = 100) -> dict[int | str, float]:

@@ -1,6 +1,5 @@
 """The sections of the page. Making one writes its figures, and its tables as LaTeX and CSV."""
 
-import io
 import re
 import sys
 from collections.abc import Mapping, Sequence
@@ -163,12 +162,10 @@ class Writer:
 
     def _draw_for_phones(self, study: Study, log: pd.DataFrame, name: str) -> str:
         """Draw a study's figure in the layout of one column, whose text can be read on a narrow screen."""
-        with restyled({}), style.sheet(COLUMN_WIDTH):
-            figure = plot_function(study)(log)
-            style.lay_out(figure, _PHONE_DPI)
-            figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
         path = f"{ASSETS}/{name}.phone.png"
-        write_output(self.out / path, png.getvalue())
+        with restyled({"savefig.dpi": _PHONE_DPI}), style.sheet(COLUMN_WIDTH):
+            style.lay_out(figure := plot_function(study)(log))
+            write_output(self.out / path, style.render(figure, ".png"))
         return path
 
     def _study_part(self, study: Study, log: pd.DataFrame) -> _Part:

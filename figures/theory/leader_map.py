@@ -58,8 +58,8 @@ def alphas(area: SubFigure, rows: pd.DataFrame) -> None:
         axes.set_xlabel("α / default α")
     for axes in panels[:, 0]:
         axes.set_ylabel("contraction rate r")
-    note = "at the cell nearest to the README's coefficients; dotted: at the best b and c"
-    style.key(area.figure, panels[0, 0].get_legend_handles_labels()[0], 5, note)
+    style.caption(area.figure, "at the cell nearest to the README's coefficients; dotted: at the best b and c")
+    style.key(area.figure, panels[0, 0].get_legend_handles_labels()[0], 5)
 
 
 @figure("theory_leader_map", lambda results, _: frames(results, "theory_leader_mixing"))
