@@ -62,16 +62,6 @@ def paired_interval(a: Sequence[float], b: Sequence[float]) -> Interval:
     return mean_interval(np.where(equal, 0.0, one - two))
 
 
-def by_seed[T](pairs: Iterable[tuple[int, T]]) -> dict[int, T]:
-    """seed -> value. Raises ConfigError where a seed comes twice: one run counted twice would look like certainty."""
-    found: dict[int, T] = {}
-    for seed, value in pairs:
-        if seed in found:
-            raise ConfigError(f"seed {seed} is counted twice: give every run a seed of its own")
-        found[seed] = value
-    return found
-
-
 def paired_by_seed(a: Mapping[int, float], b: Mapping[int, float]) -> Interval | None:
     """Return the confidence interval of the mean of a minus b, over the seeds that both have.
 

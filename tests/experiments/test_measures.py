@@ -6,18 +6,24 @@ import pandas as pd
 import pytest
 from scipy import stats
 
+from aldsgd.support.errors import ConfigError
 from experiments.report.claims import measure_bytes, measure_sparse_gain
-from experiments.report.evaluations import load_points
+from experiments.report.evaluations import load_points, values
 from experiments.shared.scales import ON_MATCHA, ONE, THREE
 from tests.helpers.second import last, read, series
 
 RESULTS = Path(__file__).parents[2] / "results"
 
 
-def ends(values: pd.Series) -> tuple[float, float]:
+def ends(seeds: pd.Series) -> tuple[float, float]:
     """Mean and half-width of the 95 % interval."""
-    assert len(values) == 5 and values.notna().all()
-    return values.mean(), stats.t.ppf(0.975, 4) * values.std() / 5**0.5
+    assert len(seeds) == 5 and seeds.notna().all()
+    return seeds.mean(), stats.t.ppf(0.975, 4) * seeds.std() / 5**0.5
+
+
+def test_a_seed_counts_once():
+    with pytest.raises(ConfigError, match="seed 0 is counted twice"):
+        values(pd.DataFrame({"key": ["a", "b", "c"], "seed": [0, 1, 0], "mean": 0.5}), "mean")
 
 
 @pytest.mark.long

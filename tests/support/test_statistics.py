@@ -10,7 +10,6 @@ from aldsgd.logs import t_interval
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import (
     Interval,
-    by_seed,
     holm,
     mean_interval,
     p_value,
@@ -77,12 +76,6 @@ def test_paired_by_seed_uses_the_shared_seeds_only():
     assert paired_by_seed({0: 1.0}, {1: 1.0}) is None
     with pytest.raises(ConfigError, match="for lists in the same order take paired_interval"):
         paired_by_seed([1.0, 5.0], [0.5, 2.0])
-
-
-def test_a_seed_counts_once():
-    assert by_seed([(1, 0.5), (0, 2.0)]) == {1: 0.5, 0: 2.0}
-    with pytest.raises(ConfigError, match="seed 0 is counted twice"):
-        by_seed([(0, 0.5), (1, 0.5), (0, 0.5)])
 
 
 def test_single_and_non_finite_values():

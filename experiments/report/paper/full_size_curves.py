@@ -10,7 +10,7 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.tables.cells import Table
 from aldsgd.tables.means import ACCURACY, Column, mean_lines, table_of_lines
 from aldsgd.tables.setting import level_name, listed
-from experiments.report.paper.full_size import TRIALS, FullSizeRuns, describe_runs
+from experiments.report.paper.full_size import BASELINES, TRIALS, FullSizeRuns, describe_runs
 from experiments.report.paper.rules import Verdict
 from experiments.settings import SEEDS
 
@@ -20,20 +20,16 @@ _SHOWN = {
     "baseline": ("baseline", "al_dsgd", "control", "every_edge"),
     "sparse_baseline": ("sparse_baseline", "sparse_al_dsgd", "sparse_matcha", "sparse_on_matcha"),
 }
-#: A run of AL-DSGD -> that of its base algorithm, and the baseline that sets their target.
-BYTE_COMPARISONS = {
-    "al_dsgd": ("baseline", "baseline"),
-    "sparse_al_dsgd": ("sparse_baseline", "sparse_baseline"),
-    "sparse_on_matcha": ("sparse_matcha", "sparse_baseline"),
-}
+#: A run of AL-DSGD -> the baseline that sets the target for it and for its base algorithm.
+BYTE_COMPARISONS = {"al_dsgd": "baseline", "sparse_al_dsgd": "sparse_baseline", "sparse_on_matcha": "sparse_baseline"}
 
 
 def compared_costs(runs: FullSizeRuns) -> list[pd.DataFrame]:
     """Return the cost of first reaching the target, and that of staying above it, for the runs that are compared."""
     points = pd.concat(
-        runs.paired(name, base).curves(each).assign(target=target_accuracy(runs.curves(reference)))
-        for name, (base, reference) in BYTE_COMPARISONS.items()
-        for each in (name, base)
+        runs.paired(name, BASELINES[name]).curves(each).assign(target=target_accuracy(runs.curves(reference)))
+        for name, reference in BYTE_COMPARISONS.items()
+        for each in (name, BASELINES[name])
     )
     return [first_at_target(points, points["target"], stays) for stays in (False, True)]
 
@@ -45,7 +41,7 @@ def mean_bytes(costs: pd.DataFrame) -> pd.Series:
 
 def _ratios(costs: pd.DataFrame) -> list[float]:
     sent = mean_bytes(costs)
-    pairs = [(sent[name], sent[base]) for name, (base, _) in BYTE_COMPARISONS.items()]
+    pairs = [(sent[name], sent[BASELINES[name]]) for name in BYTE_COMPARISONS]
     return [ours if math.isinf(ours) else round(ours / base, 2) for ours, base in pairs]
 
 
