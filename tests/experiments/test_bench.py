@@ -50,9 +50,11 @@ def measured(monkeypatch, tmp_path):
     (bench, ["--cores", "--results", "file"], "cannot be written"),
     (bench, ["--quick", "--results", "/proc/nowhere"], "cannot be written"),
     (bench, ["--results", "taken"], "speed.csv is a folder"),
-    (gpu, ["--quick", "--workers", "0"], "must be 1 or more"),
-    (gpu, ["--quick", "--batches", "2", "-1"], "must be 1 or more"),
-    (gpu, ["--quick", "--results", "file"], "cannot be written"),
+    (bench, ["--gpu", "--quick", "--workers", "0"], "must be 1 or more"),
+    (bench, ["--gpu", "--quick", "--batches", "2", "-1"], "must be 1 or more"),
+    (bench, ["--gpu", "--quick", "--results", "file"], "cannot be written"),
+    (bench, ["--gpu", "--quick", "--paths", "fast"], "unknown path"),
+    (bench, ["--models", "mlp"], "need --gpu"),
     (bench, ["--gpu", "--data", "."], "leave out --data"),
 ])  # fmt: skip
 def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arguments, message):
@@ -90,7 +92,7 @@ def small(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
     (bench, "speed", [], 22),
-    (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
+    (bench, "gpu_quick", ["--gpu", "--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
 ])  # fmt: skip
 def test_every_part_measures(small, script, name, arguments, rows):
@@ -101,7 +103,7 @@ def test_every_part_measures(small, script, name, arguments, rows):
 
 
 def test_the_steps_on_two_processes_agree_with_ddp_and_are_timed():
-    [seconds] = on_ranks(2, network.time_steps, ("Trainer", "own loop"), ("logistic",), 1)
+    [seconds] = on_ranks(2, network.time_steps, ("logistic",), 1)
     assert list(seconds) == ["Trainer", "own loop", "DDP"] and min(seconds.values()) > 0
 
 

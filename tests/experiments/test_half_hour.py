@@ -11,20 +11,20 @@ from tests.helpers.calling import call
 
 @pytest.mark.long
 def test_a_call_goes_on_with_what_the_one_before_left(tmp_path, monkeypatch):
-    monkeypatch.setattr(half_hour, "steps", lambda *_: {"checks": ["this"], "grid": ["this"]})
+    monkeypatch.setattr(half_hour, "steps", lambda *_: {"tests": ["this"], "grid": ["this"]})
     run = half_hour.finished  # without the simulated GPU, for which every step would import torch
     monkeypatch.setattr(half_hour, "finished", lambda words, *rest: run(words[1:], *rest))
     words = "--pretend", "--results", tmp_path / "found", "--out", tmp_path / "found.zip"
     stopped = call(half_hour, *words, "--minutes", "0.1")
-    assert stopped.code == 3 and "checks: left for the next call" in stopped.out
+    assert stopped.code == 3 and "tests: left for the next call" in stopped.out
     assert zipfile.is_zipfile(tmp_path / "found.zip")
     assert call(half_hour, *words).code == 0
     with zipfile.ZipFile(tmp_path / "found.zip") as archive:
-        assert archive.namelist() == ["checks.log", "grid.log"]
-        assert b"Beautiful is better than ugly" in archive.read("checks.log")
+        assert archive.namelist() == ["grid.log", "tests.log"]
+        assert b"Beautiful is better than ugly" in archive.read("tests.log")
     again = call(half_hour, *words)
-    assert f"checks: done before; delete {tmp_path / 'found' / 'checks.log'} to do it again" in again.out
-    assert "checks: exit" not in again.out and "grid: exit code 0" in again.out
+    assert f"tests: done before; delete {tmp_path / 'found' / 'tests.log'} to do it again" in again.out
+    assert "tests: exit" not in again.out and "grid: exit code 0" in again.out
 
 
 @pytest.fixture
@@ -49,15 +49,15 @@ def run_with_codes(tmp_path, monkeypatch):
 @pytest.mark.parametrize("code, expected", [(1, 1), (3, 1), (None, 3)])
 def test_nothing_is_trained_until_the_checks_have_passed(code, expected, run_with_codes):
     for _ in range(2):
-        ended, commands = run_with_codes(checks=code)
-        assert (ended.code, list(commands)) == (expected, ["checks"]) and "grid: not started" in ended.out
+        ended, commands = run_with_codes(tests=code)
+        assert (ended.code, list(commands)) == (expected, ["tests"]) and "grid: not started" in ended.out
     ended, commands = run_with_codes()
-    assert (ended.code, list(commands)) == (0, ["checks", "bench", "grid"])
+    assert (ended.code, list(commands)) == (0, ["tests", "bench", "grid"])
 
 
 def test_failed_checks_of_an_earlier_version_are_run_again(run_with_codes, tmp_path):
     (tmp_path / "checks.log").write_text("..F\n1 failed, 2 passed in 3.1s\n")
-    assert list(run_with_codes(checks=1)[1]) == ["checks"]
+    assert list(run_with_codes(tests=1)[1]) == ["tests"]
 
 
 def test_a_failed_step_gives_exit_code_1_also_when_runs_are_left(run_with_codes):

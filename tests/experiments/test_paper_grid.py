@@ -207,12 +207,6 @@ def test_a_run_needs_only_torch_numpy_and_pandas(tmp_path):
         assert refused.returncode == 2 and f"needs {name}: pip install {name}" in refused.stderr, refused.stderr
 
 
-def test_the_gpu_bench_has_every_model():
-    from experiments.tools.bench import gpu as bench_gpu
-
-    assert set(bench_gpu.MODELS) == set(models.NAMES)
-
-
 def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_path):
     options = (
         "--models",
@@ -226,7 +220,7 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
         "--results",
         str(tmp_path),
     )
-    tried = warm.run(["-m", "experiments.tools.bench.gpu", "--quick", *options], ROOT)
+    tried = warm.run(["-m", "experiments.tools.bench", "--gpu", "--quick", *options], ROOT)
     assert tried.returncode == 0, tried.stderr
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:
         rows = list(csv.DictReader(file))
@@ -235,12 +229,13 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
     assert all(float(row["ms"]) > 0 and row["times_plain"] for row in rows if row["what"] == "step")
     assert [row["path"] for row in rows if row["what"] == "test"] == ["loop", "stacked"]
     if not torch.cuda.is_available():
-        refused = warm.run(["-m", "experiments.tools.bench.gpu", "--results", tmp_path], ROOT)
+        refused = warm.run(["-m", "experiments.tools.bench", "--gpu", "--results", tmp_path], ROOT)
         assert refused.returncode == 2 and len(refused.stderr.splitlines()) == 1
 
 
 @GPU
 def test_gpu_bench_goes_on_after_a_case_that_fails_and_frees_the_memory_of_each(tmp_path, monkeypatch):
+    from experiments.tools.bench import __main__ as bench
     from experiments.tools.bench import gpu as bench_gpu
 
     real, kept, alive = bench_gpu.our_steps, [], []
@@ -255,7 +250,7 @@ def test_gpu_bench_goes_on_after_a_case_that_fails_and_frees_the_memory_of_each(
 
     monkeypatch.setattr(bench_gpu, "our_steps", our_steps)
     words = "--quick --models logistic --workers 2 --precisions float32 --repeats 1 --results".split()
-    assert call(bench_gpu, *words, tmp_path).code == 0
+    assert call(bench, "--gpu", *words, tmp_path).code == 0
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:
         rows = [row for row in csv.DictReader(file) if row["what"] == "step"]
     assert [row["path"] for row in rows] == [*bench_gpu.PATHS][:7] + ["peer"]  # the others are for larger models

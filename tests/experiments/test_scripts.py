@@ -417,19 +417,11 @@ def test_without_any_option_the_defaults_are_the_run(monkeypatch):
     assert configuration(run_parser("").parse_args()) == RunConfig()
 
 
-@pytest.mark.parametrize(
-    "name, words",
-    [
-        ("__main__", ["--quick"]),
-        ("__main__", ["--cores"]),
-        ("__main__", ["--gpu", "--quick"]),
-        ("gpu", ["--quick"]),
-    ],
-)
-def test_a_bench_looks_at_its_folder_before_it_measures(tmp_path, name, words):
+@pytest.mark.parametrize("words", [["--quick"], ["--cores"], ["--gpu", "--quick"]])
+def test_a_bench_looks_at_its_folder_before_it_measures(tmp_path, words):
     blocked = tmp_path / "file"
     blocked.write_text("in the way")
-    ended = call(importlib.import_module(f"experiments.tools.bench.{name}"), *words, "--results", blocked)
+    ended = call(importlib.import_module("experiments.tools.bench.__main__"), *words, "--results", blocked)
     assert ended.refused and ended.out == "" and blocked.read_text() == "in the way", ended
 
 

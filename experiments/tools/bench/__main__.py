@@ -14,6 +14,7 @@ sides take turns.
 
 from importlib import import_module
 
+from aldsgd.support.choices import MODELS
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
@@ -28,7 +29,15 @@ def main(_session: object) -> None:
     other.add_argument("--gpu", action="store_true", help="measure every engine and precision on a GPU")
     p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     p.add_argument("--data", metavar="DIR", help="also time a script on the CIFAR-10 in DIR")
+    cases = p.add_argument_group("with --gpu, measure only these cases (see gpu.py)")
+    cases.add_argument("--models", nargs="+", choices=MODELS, metavar="MODEL")
+    cases.add_argument("--workers", nargs="+", type=positive)
+    cases.add_argument("--batches", nargs="+", type=positive)
+    cases.add_argument("--precisions", nargs="+", choices=("float32", "tf32", "bf16"))
+    cases.add_argument("--paths", nargs="+", metavar="PATH", help="such as plain, peer or 'streams, captured'")
     options = p.parse_args()
+    if not options.gpu and any(getattr(options, action.dest) for action in cases._group_actions):
+        raise ConfigError("--models, --workers, --batches, --precisions and --paths need --gpu")
     if options.data and options.gpu:
         raise ConfigError("this measurement needs no CIFAR; leave out --data")
     if options.repeats < 5 and not options.gpu:

@@ -1,7 +1,5 @@
 """What the benches share: steps on fixed batches, medians in alternating order, and CSV files."""
 
-import csv
-import io
 import statistics
 import time
 from collections.abc import Callable, Mapping
@@ -9,16 +7,18 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import pandas as pd
 import torch
 from torch import Tensor, nn
 
+from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import token_loss
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.provenance import environment
+from aldsgd.records.runs import write
 from aldsgd.records.store import check_folder
-from aldsgd.support.atomic import replace_file
-from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import Passes
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import Stepper
@@ -36,6 +36,16 @@ def model_of(name: str) -> nn.Module:
     if name in models.TOKEN_MODELS:
         return models.build(name, VOCABULARY, (LENGTH,), "tokens", VOCABULARY)
     return models.build(name, 100 if name == "wrn28_10" else 10, SHAPE)
+
+
+def random_data(samples: int, tests: int, device: str = "cpu", shape: tuple[int, ...] = SHAPE) -> Data:
+    """Return random images, or sequences of ``LENGTH`` with a target at every place. Values do not change the work."""
+    size, draw = (samples + tests, *shape), torch.Generator().manual_seed(0)
+    if shape == (LENGTH,):
+        inputs, targets = (torch.randint(VOCABULARY - 1, size, generator=draw) for _ in range(2))
+    else:
+        inputs, targets = torch.randint(256, size, generator=draw, dtype=torch.uint8), torch.arange(size[0]) % 10
+    return Data.from_arrays(inputs[:samples], targets[:samples], inputs[samples:], targets[samples:]).to(device)
 
 
 def batches(n: int) -> tuple[Tensor, Tensor]:
@@ -147,15 +157,6 @@ def place(results: str | None, name: str) -> Path:
     return path
 
 
-def write(rows: list[dict], path: Path) -> None:
-    """Write rows as CSV in one piece. Raises ConfigError where that cannot be done."""
-    writer = csv.DictWriter(text := io.StringIO(), list(rows[0]))
-    writer.writeheader()
-    writer.writerows(rows)
-    with writing(path, "; choose another --results"):
-        replace_file(path, lambda temporary: temporary.write_text(text.getvalue(), newline=""))
-
-
 def machine() -> dict:
     """What this process measures on, and with which code."""
     made = environment(None, torch.get_num_threads())
@@ -164,8 +165,6 @@ def machine() -> dict:
     return known | {"torch": made["versions"]["torch"]}
 
 
-def save(rows: list[dict], path: Path) -> None:
-    """Write the rows with the machine they were measured on."""
-    context = machine()
-    write([r | context for r in rows], path)
-    print(f"{len(rows)} rows in {path}")
+def save(rows: pd.DataFrame, path: Path) -> None:
+    """Write a table in one piece. Raises ConfigError where that cannot be done."""
+    write({path: rows.to_csv(index=False)}, "; choose another --results")

@@ -2,7 +2,7 @@
 
     python -m experiments.tools.bench --gpu
     python -m experiments.tools.bench --gpu --quick                  a few small cases; also works on a CPU
-    python -m experiments.tools.bench.gpu --models resnet50_narrow --workers 8
+    python -m experiments.tools.bench --gpu --models resnet50_narrow --workers 8
 
 For each engine, this times a whole AL-DSGD step of n workers on a ring: loading and augmenting the
 batch, forward and backward pass, choice of leaders, SGD and mixing. The reference, "plain", is n
@@ -15,13 +15,12 @@ that cuBLAS keeps from earlier cases.
 """
 
 import argparse
-import csv
 import gc
 import itertools
 from collections.abc import Callable, Iterator
 from functools import partial
-from pathlib import Path
 
+import pandas as pd
 import torch
 
 from aldsgd import DPSGD, Single
@@ -33,7 +32,8 @@ from aldsgd.engines.layers import find_obstacle
 from aldsgd.engines.loop import WARM_UP
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.choices import MODELS
+from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
@@ -43,18 +43,16 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.models import TOKEN_MODELS
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
-from experiments.running.command import command
-from experiments.running.options import Parser, positive
 from experiments.tools.bench.common import (
     LENGTH,
     SHAPE,
-    VOCABULARY,
     machine,
     medians,
     model_of,
     place,
     plain_steps,
-    write,
+    random_data,
+    save,
 )
 from experiments.tools.bench.gpu_peer import Peer
 
@@ -72,10 +70,6 @@ PATHS = {
     "peer": (None, True),
     "peer, compiled": (None, True),
 }
-MODELS = (
-    "resnet50_narrow", "mlp", "mlp_narrow", "logistic", "cnn", "resnet_small", "resnet_small_gn", "vgg16_bn",
-    "wrn28_10", "wrn28_10_authors", "gru", "gpt",
-)  # fmt: skip
 #: The model, the number of workers and the batch size of the paper.
 PAPER = "resnet50_narrow", 8, 16
 #: What a GPU does in about a second. It only decides how many steps are timed, and which cases are skipped.
@@ -85,21 +79,6 @@ OPERATIONS_PER_SECOND = 2e13
 def seconds_of(function: Callable[[], object], device: str, repeats: int, calls: int = 1) -> float:
     """Median seconds of one of so many calls of ``function``, all work of the device included."""
     return medians({"it": function}, repeats, torch.get_device_module(device).synchronize, calls)["it"]
-
-
-def random_data(samples: int, tests: int, device: str) -> Data:
-    """Random pixels on the device; their values do not change the work."""
-    draw = torch.Generator().manual_seed(0)
-    return Data.from_arrays(
-        torch.randint(256, (samples, *SHAPE), dtype=torch.uint8, generator=draw), torch.arange(samples) % 10,
-        torch.randint(256, (tests, *SHAPE), dtype=torch.uint8, generator=draw), torch.arange(tests) % 10,
-    ).to(device)  # fmt: skip
-
-
-def random_tokens(samples: int, tests: int, device: str) -> Data:
-    """Random sequences on the device, with a target at every place."""
-    tokens = torch.randint(VOCABULARY, (samples + tests, LENGTH), generator=torch.Generator().manual_seed(0))
-    return Data.from_arrays(tokens[tests:], tokens[tests:], tokens[:tests], tokens[:tests]).to(device)
 
 
 def our_steps(path: str, name: str, n: int, b: int, precision: str, device: str, steps: int, data: Data):
@@ -174,7 +153,7 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
     quick = options.quick
     plain: dict[tuple, float | None] = {}
     sizes = (256, 64) if quick else (16384, 10000)
-    images, tokens = random_data(*sizes, device), random_tokens(*sizes, device)
+    images, tokens = random_data(*sizes, device), random_data(*sizes, device, (LENGTH,))
     paths = options.paths or PATHS
     order = itertools.product(options.models, options.workers, options.batches, options.precisions, paths)
     for case in order:
@@ -219,14 +198,6 @@ def show(what: str, case: tuple, measured: dict) -> dict:
     return row
 
 
-def save(row: dict, context: dict, path: Path) -> None:
-    """Put one row into the CSV, in place of an earlier one of the same case on the same device."""
-    row = {name: "" if value is None else str(value) for name, value in (row | context).items()}
-    key = [*CASE, "device"]
-    kept = list(csv.DictReader(path.read_text().splitlines())) if path.exists() else []
-    write([*(old for old in kept if [old[k] for k in key] != [row[k] for k in key]), row], path)
-
-
 #: What is measured unless the options say otherwise: in full, and with ``--quick``.
 FULL = {
     "models": MODELS, "workers": (1, 8, 16, 64), "batches": (16, 128),
@@ -249,29 +220,16 @@ def run(options: argparse.Namespace) -> None:
     for name, default in ((QUICK if options.quick else FULL) | {"paths": None}).items():
         if getattr(options, name, None) is None:
             setattr(options, name, default)
+    for name in options.paths or ():
+        checked_choice("path", name, PATHS)
     path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv")
     device = "cuda" if available else "cpu"
     prepare_device(device, deterministic=False)
     made = machine()
     name = torch.cuda.get_device_name() if available else made["cpu"]
     context = {"device": name, "torch": made["torch"], "commit": made["commit"]}
-    for row in rows(options, device):
-        save(row, context, path)
+    table = pd.read_csv(path, dtype=str).to_dict("records") if path.exists() else []
+    for row in rows(options, device):  # each is saved at once, in place of an earlier one of its case and device
+        table.append({column: None if value is None else str(value) for column, value in (row | context).items()})
+        save(pd.DataFrame(table).drop_duplicates([*CASE, "device"], keep="last"), path)
     print(f"in {path}")
-
-
-def main(_session) -> None:
-    p = Parser(description=__doc__)
-    p.add_argument("--quick", action="store_true", help="run a few small cases; also works on a CPU")
-    p.add_argument("--repeats", type=positive, default=5, help="number of timings per median (default: 5)")
-    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
-    p.add_argument("--models", nargs="+", choices=MODELS)
-    p.add_argument("--workers", nargs="+", type=positive)
-    p.add_argument("--batches", nargs="+", type=positive)
-    p.add_argument("--precisions", nargs="+", choices=("float32", "tf32", "bf16"))
-    p.add_argument("--paths", nargs="+", choices=PATHS)
-    run(p.parse_args())
-
-
-if __name__ == "__main__":
-    command(main)

@@ -64,22 +64,24 @@ def own_loop(model: str, algorithm: Algorithm | None, world: World) -> Callable[
     return step
 
 
-def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], repeats: int) -> list[dict[str, float]]:
+INTERFACES: dict[str, Callable[..., Callable[[], float]]] = {"Trainer": ours, "own loop": own_loop}
+
+
+def time_steps(world: World, models: Sequence[str], repeats: int) -> list[dict[str, float]]:
     """Return, for each model, the median seconds of a step of AL-DSGD with each interface, and of a step of DDP."""
-    makers: dict[str, Callable[..., Callable[[], float]]] = {"Trainer": ours, "own loop": own_loop}
     found = []
     for model in models:
-        _check_against_ddp(model, [makers[name] for name in interfaces], world)
-        steps = {name: makers[name](model, ALDSGD(DPSGD(line(world.size))), world) for name in interfaces}
+        _check_against_ddp(model, world)
+        steps = {name: make(model, ALDSGD(DPSGD(line(world.size))), world) for name, make in INTERFACES.items()}
         steps[DDP] = own_loop(model, None, world)
         # Many short turns, because each step waits for the other process, and so its time scatters widely.
         found.append(medians(steps, 30 * repeats, torch.distributed.barrier, calls=CALLS.get(model, 1)))
     return found
 
 
-def _check_against_ddp(model: str, makers: list[Callable[..., Callable[[], float]]], world: World) -> None:
+def _check_against_ddp(model: str, world: World) -> None:
     """Raise ConfigError unless each interface, given an all-reduce as its method, trains what DDP does."""
-    steps = [own_loop(model, None, world), *(make(model, AllReduce(world.size), world) for make in makers)]
+    steps = [own_loop(model, None, world), *(make(model, AllReduce(world.size), world) for make in INTERFACES.values())]
     # Rounding grows fiftyfold a step in the paper's network, so the losses are compared early.
     losses = [[step() for _ in range(2)][-1] for step in steps]
     if any(abs(loss - losses[0]) > 1e-3 * losses[0] for loss in losses):

@@ -14,6 +14,7 @@ from functools import partial
 from itertools import chain, count
 from typing import Any, NamedTuple
 
+import pandas as pd
 import torch
 from torch import nn
 
@@ -30,13 +31,13 @@ from aldsgd.training.start_run import train, trainer_for
 from aldsgd.tuning.comparison import compare
 from aldsgd.workers import models
 from experiments.tools.bench import network
-from experiments.tools.bench.common import medians, place, save, seconds_of
+from experiments.tools.bench.common import LENGTH, machine, medians, place, random_data, save, seconds_of
 from experiments.tools.bench.plain import BATCH, LR, PlainTraining
 from experiments.tools.bench.ranks import on_ranks
 
 #: A run is asked for so many epochs, so that it takes the engine of a long run, and is stopped after a few.
 EPOCHS = 1000
-COLOUR, GREY, TOKENS = (3, 32, 32), (1, 28, 28), (64,)
+COLOUR, GREY, TOKENS = (3, 32, 32), (1, 28, 28), (LENGTH,)
 PLAIN = "plain PyTorch"
 
 
@@ -61,21 +62,11 @@ class Case(NamedTuple):
 
     def prepare(self) -> tuple[ALDSGD, Callable[[], nn.Module], Data, int]:
         """Return the method, the model's builder, the data and ``bn_images``, in the proportions of CIFAR-10."""
-        samples, generator = self.workers * self.steps * BATCH, torch.Generator().manual_seed(0)
-        size = (samples + samples // 5, *self.shape)
-        if self.shape == TOKENS:
-            inputs, targets = (torch.randint(64, size, generator=generator) for _ in range(2))
-        else:
-            inputs = torch.randint(256, size, generator=generator, dtype=torch.uint8)
-            targets = torch.arange(len(inputs)) % 10
-        data = Data.from_arrays(inputs[:samples], targets[:samples], inputs[samples:], targets[samples:])
+        samples = self.workers * self.steps * BATCH
+        data = random_data(samples, samples // 5, shape=self.shape)
         method = ALDSGD(DPSGD(ring(self.workers) if self.workers > 2 else line(2)))
-        return (
-            method,
-            lenet if self.model == "lenet" else models.for_data(self.model, data),
-            data,
-            max(4, samples // 25),
-        )
+        build = lenet if self.model == "lenet" else models.for_data(self.model, data)
+        return method, build, data, max(4, samples // 25)
 
 
 PAPER = Case("resnet50_narrow", COLOUR, 8, 2)
@@ -210,9 +201,9 @@ def time_copy(_world: object, repeats: int) -> list[dict[str, float]]:
 
 def measure_processes(repeats: int) -> Iterator[dict]:
     """A step of AL-DSGD on two processes."""
-    names, interfaces = ("mlp", PAPER.model), ("Trainer", "own loop")
-    for model, seconds in zip(names, on_ranks(2, network.time_steps, interfaces, names, repeats), strict=True):
-        for name in interfaces:
+    names = "mlp", PAPER.model
+    for model, seconds in zip(names, on_ranks(2, network.time_steps, names, repeats), strict=True):
+        for name in network.INTERFACES:
             yield result(name, f"{model}, 2 processes, a step", seconds[name], network.DDP, seconds[network.DDP])
 
 
@@ -259,4 +250,5 @@ def run(options: argparse.Namespace) -> None:
         mean = math.exp(statistics.fmean(math.log(row["speedup"]) for row in rows))
         print(f"geometric mean of train: {mean:.2f} x")
         rows += chain(measure_engines(repeats), cores, measure_processes(repeats), measure_commands(), measure_jobs())
-    save(rows, path)
+    save(pd.DataFrame(rows).assign(**machine()), path)
+    print(f"{len(rows)} rows in {path}")
