@@ -46,7 +46,7 @@ def alphas(area: SubFigure, rows: pd.DataFrame) -> None:
     bases = rows.groupby("base")
     shape = (-(-len(bases) // 2), 2) if style.narrow() else (1, len(bases))
     panels = area.subplots(*shape, sharex=True, sharey=True, squeeze=False)
-    distances = (rows[["best", "degree"]] - NAMED).pow(2).sum(axis=1)
+    distances = (rows[["best", "degree"]] - list(NAMED)).pow(2).sum(axis=1)
     for axes, (base, of_base) in zip(panels.flat, bases, strict=False):
         axes.set(title=base, ylim=(0.1, 1.2))
         for k, (level, own) in enumerate(of_base.groupby("level", sort=False)):
