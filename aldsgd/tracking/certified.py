@@ -126,10 +126,10 @@ def is_edited(*names: str) -> bool:
 
 def watch_edits() -> None:
     """Note what the edited files read. This must precede their import, which may read files itself."""
-    if files := edited_paths():
+    if edits():
         from aldsgd.tracking import opened_files
 
-        opened_files.watch(edited=files)
+        opened_files.in_commands.listen()
 
 
 def is_certified(name: str, content: bytes) -> bool:

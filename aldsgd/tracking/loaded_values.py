@@ -6,14 +6,14 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
-from types import CodeType, FunctionType
+from types import CodeType
 from typing import Any
 
 from aldsgd.tracking import source
 from aldsgd.tracking.environment import conceal, variables_read
 from aldsgd.tracking.opened_files import command_number
 from aldsgd.tracking.syntax import parse
-from aldsgd.tracking.used_variables import nested_code, used_by, variables_of
+from aldsgd.tracking.used_variables import nested_code, used_by
 from aldsgd.tracking.values import Values
 
 
@@ -41,15 +41,9 @@ class LoadedValues:
         counts = Counter(getattr(node, "id", None) or getattr(node, "attr", None) for node in targets)
         modules = [module for name, module in source.loaded_modules(self.trees).items() if name != "__main__"]
         used = used_by(*modules)
-        functions = (each.__code__ for each in used.code if isinstance(each, FunctionType))
-        mentioned = {name for function in functions for code in nested_code(function) for name in code.co_names}
-        owners: list[Any] = [*used.names, *(each for each in used.code if isinstance(each, type))]
-        return {
-            f"{owner.__name__}.{name}": Values(value).given
-            for owner in owners
-            for name, value in variables_of(owner).items()
-            if counts[name] == 1 and name in mentioned
-        }
+        mentioned = {name for function in used.codes for code in nested_code(function) for name in code.co_names}
+        names = tuple(f".{name}" for name in mentioned if counts[name] == 1)
+        return {name: Values(value).given for name, value in used.variables().items() if name.endswith(names)}
 
     def stale_modules(self) -> list[str]:
         """Return the modules that a new command must import again, because one of their variables has changed."""

@@ -3,74 +3,25 @@
 import random
 import sys
 from collections import deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from copy import copy
 from functools import cache, partial
 from itertools import tee
-from types import FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import ModuleType
 from typing import Any
 
 import numpy as np
 
 from aldsgd.tracking import source
-from aldsgd.tracking.used_variables import Used, used_in_run, variables_of
+from aldsgd.tracking.used_variables import CONTAINERS, is_large, is_torch, is_users_function, used_by, used_in_run
 
-#: A larger container or array is taken for data, and is not copied.
-MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000
-_CONTAINERS = (dict, list, set, deque)
-
-#: The source files whose modules are watched.
-_watched: set[str] = set()
+#: The files of the user's code that a command has loaded. All their variables are preserved.
+watched: set[str] = set()
 
 
-def watch(files: Iterable[object]) -> None:
-    _watched.update(map(str, files))
-
-
-def variables() -> dict[str, Any]:
-    """Return the variables of the watched modules and of their classes, by names such as "my_rule.SMOOTHED"."""
-    found: dict[str, Any] = {}
-    for module_name, module in source.loaded_modules(_watched).items():
-        for name, value in variables_of(module).items():
-            if isinstance(value, type) and value.__module__ == module_name:
-                found |= {f"{module_name}.{name}.{inner}": held for inner, held in variables_of(value).items()}
-            elif not isinstance(value, ModuleType) and not is_large(value):
-                found[f"{module_name}.{name}"] = value
-    return found
-
-
-def is_large(value: Any) -> bool:
-    if isinstance(value, _CONTAINERS):
-        return len(value) > MAX_ITEMS
-    is_array = isinstance(value, np.ndarray) or is_torch(value, "Tensor")
-    return is_array and bool(np.prod(value.shape) > MAX_NUMBERS)
-
-
-def is_torch(value: object, kind: str) -> bool:
-    return "torch" in sys.modules and isinstance(value, getattr(sys.modules["torch"], kind))
-
-
-def _refill(container: Any, contents: Any) -> None:
-    container.clear()
-    (container.extend if isinstance(container, list | deque) else container.update)(contents)
-
-
-def _rebind(owner: object, values: dict[str, Any], names: Collection[str] | None) -> None:
-    """Give some variables, or all, their former values, and delete those that had none."""
-    present = vars(owner)
-    for name in variables_of(owner).keys() - values.keys():
-        is_new = names is None or name in names
-        if is_new and not isinstance(present[name], ModuleType):  # a package keeps its newly imported modules
-            delattr(owner, name)
-    for name, value in values.items():
-        if present.get(name, ...) is not value:
-            setattr(owner, name, value)
-
-
-def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
-    if tensor._version != version and not tensor.equal(contents):
-        tensor.detach().copy_(contents)
+def watched_modules() -> list[ModuleType]:
+    return [*source.loaded_modules(watched).values()]
 
 
 class _Rewindable(Iterator[Any]):
@@ -94,88 +45,78 @@ _rewindable: Any = cache(_Rewindable)
 
 
 class Snapshot:
-    """What is reachable from all variables of some modules, and from the ``used`` ones of others."""
+    """The present state of all that the user's code in some objects uses."""
 
-    def __init__(self, modules: Mapping[str, ModuleType], used: Used) -> None:
-        self.names = {*modules, *(module.__name__ for module in used.names)}
-        self.whole = modules.keys()
-        self.undo: list[Callable[[], object]] = []
-        waiting: list[Any] = [*used.code]
-        for module, names in (*used.names.items(), *dict.fromkeys(modules.values()).items()):
-            waiting += self._keep_variables(module, names)
-        seen: dict[int, Any] = {}
-        while waiting:
-            if id(value := waiting.pop()) not in seen and not is_large(value):
-                seen[id(value)] = value
-                with suppress(RuntimeError, ValueError):  # a tensor of inference mode, or an empty cell
-                    waiting += self._keep(value)
+    def __init__(self, *objects: object) -> None:
+        self.used = used_by(*objects)
+        self._undo: list[Callable[[], object]] = []
+        for owner in self.used.owners:
+            self._undo += self._keep_variables(owner)
+        for _, value in self.used.visited.values():
+            with suppress(RuntimeError, ValueError):  # a tensor of inference mode, or an empty cell
+                self._undo += () if is_large(value) else self._keep(value)
 
     def restore(self) -> None:
-        for undo in self.undo:
+        for undo in self._undo:
             undo()
 
-    def _keep_variables(self, owner: object, names: Collection[str] | None = None) -> Iterable[Any]:
-        values = {name: value for name, value in variables_of(owner).items() if names is None or name in names}
-        for name, value in values.items():
+    def _keep_variables(self, owner: object) -> Iterator[Callable[[], object]]:
+        """Yield the calls that restore the variables of a module or a class."""
+        for name, value in self.used.variables_in(owner).items():
             if type(value).__module__ in ("itertools", "builtins") and isinstance(value, Iterator):
-                values[name] = _rewindable(value)
-                setattr(owner, name, values[name])
-        self.undo.append(partial(_rebind, owner, values, names))
-        return values.values()
+                setattr(owner, name, value := _rewindable(value))
+            if isinstance(value, _Rewindable):
+                yield partial(value.rewind, copy(value.rest))
+        yield partial(self._rebind, owner, self.used.variables_in(owner))
 
-    def _keep(self, value: Any) -> Iterable[Any]:
-        """Note how to restore one value, and return the values inside it."""
-        if isinstance(value, _CONTAINERS):
-            contents = dict(value) if isinstance(value, dict) else list(value)
-            self.undo.append(partial(_refill, value, contents))
-            return contents.values() if isinstance(contents, dict) else contents
-        if isinstance(value, tuple):
-            return value
-        if isinstance(value, staticmethod | classmethod | MethodType):
-            return [value.__func__]
-        if isinstance(value, FunctionType):
-            return self._keep_function(value) if value.__module__ in self.names else ()
-        if isinstance(value, type):
-            return self._keep_variables(value) if value.__module__ in self.names else ()
-        if hasattr(type(value), "cache_info") and value.__module__ in self.whole and not value.cache_info().currsize:
-            self.undo.append(value.cache_clear)
-        elif isinstance(value, _Rewindable):
-            self.undo.append(partial(value.rewind, copy(value.rest)))
-        elif isinstance(value, SimpleNamespace) or type(value).__module__ in self.names:
-            return [vars(value)] if hasattr(value, "__dict__") else ()
-        self._keep_numbers(value)
-        return ()
+    def _rebind(self, owner: object, values: dict[str, Any]) -> None:
+        for name in self.used.variables_in(owner).keys() - values.keys():
+            delattr(owner, name)
+        for name, value in values.items():
+            if vars(owner).get(name, ...) is not value:
+                setattr(owner, name, value)
 
-    def _keep_function(self, function: FunctionType) -> Iterable[Any]:
-        inside = [vars(function), function.__defaults__, function.__kwdefaults__]
-        for cell in function.__closure__ or ():
-            self.undo.append(partial(setattr, cell, "cell_contents", cell.cell_contents))
-            inside.append(cell.cell_contents)
-        return inside
-
-    def _keep_numbers(self, value: Any) -> None:
-        if type(value) is np.ndarray and value.flags.writeable:
-            self.undo.append(partial(np.copyto, value, value.copy()))
+    def _keep(self, value: Any) -> Iterator[Callable[[], object]]:
+        """Yield the calls that restore one value, without the values inside it."""
+        if isinstance(value, CONTAINERS):
+            yield partial(_refill, value, dict(value) if isinstance(value, dict) else list(value))
+        elif is_users_function(value):
+            yield from self._keep(vars(value))
+            yield from (partial(setattr, cell, "cell_contents", cell.cell_contents) for cell in value.__closure__ or ())
+        elif hasattr(type(value), "cache_info"):
+            if sys.modules.get(value.__module__) in self.used.owners and not value.cache_info().currsize:
+                yield value.cache_clear
+        elif type(value) is np.ndarray and value.flags.writeable:
+            yield partial(np.copyto, value, value.copy())
         elif is_torch(value, "Tensor"):
-            self.undo.append(partial(_restore_tensor, value, value._version, value.detach().clone()))
+            yield partial(_restore_tensor, value, value._version, value.detach().clone())
         elif type(value) is random.Random:
-            self.undo.append(partial(value.setstate, value.getstate()))
+            yield partial(value.setstate, value.getstate())
         elif isinstance(value, np.random.Generator):
-            self.undo.append(partial(setattr, value.bit_generator, "state", value.bit_generator.state))
+            yield partial(setattr, value.bit_generator, "state", value.bit_generator.state)
         elif isinstance(value, np.random.RandomState) or is_torch(value, "Generator"):
-            self.undo.append(partial(value.set_state, value.get_state()))
+            yield partial(value.set_state, value.get_state())
+
+
+def _refill(container: Any, contents: Any) -> None:
+    container.clear()
+    (container.extend if isinstance(container, list | deque) else container.update)(contents)
+
+
+def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
+    if tensor._version != version and not tensor.equal(contents):
+        tensor.detach().copy_(contents)
 
 
 @contextmanager
 def preserved(method: object = None) -> Iterator[None]:
     """Undo what the block does to the variables of the watched modules, and to those that a method uses."""
-    before = source.loaded_modules(_watched)
-    snapshot = Snapshot(before, used_in_run(method))
+    snapshot = Snapshot(*watched_modules(), *used_in_run(method))
     try:
         yield
     finally:
         snapshot.restore()
-        for name, module in source.loaded_modules(_watched).items():
-            if name not in before:  # first imported by the block, so only running it again gives its first state
+        for module in watched_modules():
+            if module not in snapshot.used.owners:  # first imported by the block, so only running it resets it
                 file = str(module.__file__)
                 exec(compile(source.read(file), file, "exec", dont_inherit=True), vars(module))

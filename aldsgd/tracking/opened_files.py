@@ -1,17 +1,15 @@
-"""Note which files a user's code reads, through Python's audit event for opening a file."""
+"""Note which code opens which files, through Python's audit event for opening a file."""
 
 import hashlib
 import os
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from functools import cache, lru_cache
 from importlib.util import source_from_cache
-from itertools import takewhile
-from pathlib import Path
 from traceback import walk_stack
 from types import CodeType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 from weakref import WeakSet
 
 from aldsgd.tracking import source
@@ -25,45 +23,49 @@ _DATA_LOADER = "experiments.running.samples"
 _SYSTEM_FOLDERS = ("/proc/", "/sys/", "/dev/", "/etc/", "/usr/lib/", "/usr/share/")
 
 
-class Read(NamedTuple):
-    """A file that was read.
+class Opening(NamedTuple):
+    """An attempt to open a file.
 
     Attributes:
-        path: Its absolute path.
+        path: The file's absolute path.
         is_relative: Whether it was opened by a relative one.
-        stamp: Its ``stamp`` when the command first read it.
-        at_import: Whether a module read it while it was imported.
-        command: The ``command_number`` then.
+        stamp: Its ``stamp`` at that time.
+        is_write: Whether it was opened for writing.
+        at_import: Whether a module opened it while it was imported.
     """
 
     path: str
     is_relative: bool
     stamp: tuple[int, int] | None
+    is_write: bool = False
     at_import: bool = False
-    command: int = 0
 
 
-#: The modules that a command line has named, and the files that an edit brings in. Their reads count even if they lie
-#: inside this project or are installed.
-_watched: set[str] = set()
-_edited_files: set[str] = set()
-#: Source file -> what was read while its code was running, by path.
-_reads: dict[str, dict[str, Read]] = {}
-_written: set[str] = set()
-_recordings: list[set[str]] = []
+class OpenedFiles:
+    """The files that are opened between ``listen`` and ``close``, and the functions that have asked for each."""
+
+    def __init__(self) -> None:
+        #: The number of the command, the path, whether it is written, and the functions -> the first such opening.
+        self.first: dict[tuple[int, str, bool, frozenset[CodeType]], Opening] = {}
+
+    def listen(self) -> Self:
+        _install_hook()
+        _listeners.add(self)
+        return self
+
+    def close(self) -> None:
+        _listeners.discard(self)
+
+    def by(self, is_opener: Callable[[CodeType], bool]) -> tuple[list[Opening], set[str]]:
+        """Return how some functions first opened each file in the last command that did, and the paths they wrote."""
+        own = [(command, each) for (command, *_, codes), each in [*self.first.items()] if any(map(is_opener, codes))]
+        first = {each.path: each for _, each in sorted(reversed(own), key=lambda pair: pair[0])}
+        return [*first.values()], {each.path for _, each in own if each.is_write}
 
 
-@cache
-def _install_hook() -> None:
-    source.project_files()  # the hook needs them, and must not open a file itself
-    sys.addaudithook(_on_event)
-
-
-def watch(*modules: str | Path, edited: Iterable[str | Path] = ()) -> None:
-    """Start noting the reads of modules, given by name or by file. This must precede their import, which may read."""
-    _install_hook()
-    _watched.update(map(str, modules))
-    _edited_files.update(map(str, edited))
+_listeners: WeakSet[OpenedFiles] = WeakSet()
+#: What the commands of this process open. It must listen before the user's modules are imported, which may read files.
+in_commands = OpenedFiles()
 
 
 def begin_command() -> None:
@@ -73,16 +75,6 @@ def begin_command() -> None:
 
 def command_number() -> int:
     return int(source.facts.get("command", 0))
-
-
-@contextmanager
-def recording() -> Iterator[set[str]]:
-    """Collect the paths that the user's code opens within the block."""
-    _recordings.append(set())
-    try:
-        yield _recordings[-1]
-    finally:
-        _recordings.pop()
 
 
 def stamp(path: str) -> tuple[int, int] | None:
@@ -104,94 +96,42 @@ def _hash_of_bytes(path: str, _stamp: object) -> str:
     return "unreadable"
 
 
-class Inputs:
-    """The files that some functions open from now on, until ``close``.
-
-    Attributes:
-        read: The hash of each file that they have read, as it was then.
-        written: The files that they have written without reading them first, such as logs.
-    """
-
-    def __init__(self, codes: Iterable[CodeType]) -> None:
-        self.codes, self.read, self.written = set[CodeType](), dict[str, str](), set[str]()
-        self.listen(codes)
-
-    def listen(self, codes: Iterable[CodeType]) -> None:
-        self.codes.update(codes)
-        if self.codes:
-            _install_hook()
-            _listeners.add(self)
-
-    def note(self, path: str, is_written: bool) -> None:
-        if path in self.read or path in self.written:
-            return
-        if is_written:
-            self.written.add(path)
-        else:
-            self.read[path] = hash_of_file(path)
-
-    def close(self) -> None:
-        _listeners.discard(self)
-
-
-_listeners: WeakSet[Inputs] = WeakSet()
-
-
-def reads_of(source_files: Iterable[Path]) -> list[Read]:
-    """Return what the code of some source files has opened or tried to open."""
-    return [read for file in source_files for read in _reads.get(str(file), {}).values()]
-
-
-def is_output(path: str) -> bool:
-    """Return whether the user's code has written this file, as it does with a log or a cache."""
-    return path in _written
+@cache
+def _install_hook() -> None:
+    source.project_files()  # the hook needs them, and must not open a file itself
+    sys.addaudithook(_on_event)
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
-    if event != "open" or isinstance(arguments[0], int):
+    if event != "open" or isinstance(arguments[0], int) or not _listeners:
         return
     given, flags = os.fsdecode(arguments[0]), arguments[2]
     with suppress(OSError, ValueError):  # the working directory may be gone; an error here would fail the open
         path = os.path.abspath(source_from_cache(given) if given.endswith(".pyc") else given)
-        if source.is_installed(path) or path.startswith(_SYSTEM_FOLDERS) or "__pycache__" in path:
-            return
-        if sys._getframe(1).f_globals is globals():  # the file is being hashed
-            return
-        is_written, callers = bool(flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT)), _callers()
-        for listener in [each for each in _listeners if each.codes & callers]:
-            listener.note(path, is_written)
-        for reader, at_import in _readers(is_module=path.endswith(".py")).items() if _watched or _edited_files else ():
-            if is_written:
-                _written.add(path)
-            reads = _reads.setdefault(reader, {})
-            if path not in reads or reads[path].command != command_number():
-                reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, command_number())
-            for paths in _recordings:
-                paths.add(path)
+        is_module, is_write = path.endswith(".py"), bool(flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT))
+        is_foreign = source.is_installed(path) or path.startswith(_SYSTEM_FOLDERS) or "__pycache__" in path
+        if not is_foreign and (codes := _openers(is_module=is_module)):
+            at_import = any(code.co_name == "<module>" and name != "__main__" for code, name in codes.items())
+            opening = Opening(path, not os.path.isabs(given), stamp(path), is_write, at_import)
+            for listener in [*_listeners]:
+                listener.first.setdefault((command_number(), path, is_write, frozenset(codes)), opening)
 
 
-def _callers() -> set[CodeType]:
-    """Return the functions on the call stack, unless the file is read for an import or for a traceback."""
-    codes = (frame.f_code for frame, _ in walk_stack(sys._getframe(2)))
-    return {*takewhile(lambda code: code.co_name not in ("_find_and_load", "updatecache"), codes)}
-
-
-def _readers(*, is_module: bool) -> dict[str, bool]:
-    """Return the user's source files on the call stack, and whether the read belongs to the import of one of them."""
-    readers: list[str] = []
-    at_import = is_ours = False
-    for frame, _ in walk_stack(sys._getframe().f_back.f_back):  # type: ignore[union-attr]
-        module, file = str(frame.f_globals.get("__name__")), frame.f_code.co_filename
+def _openers(*, is_module: bool) -> dict[CodeType, str]:
+    """Return the functions on the call stack on whose behalf a file is opened, each with the name of its module."""
+    found: dict[CodeType, str] = {}
+    is_below_ours = False
+    for frame, _ in walk_stack(sys._getframe(2)):
+        module, code = str(frame.f_globals.get("__name__")), frame.f_code
+        if module == __name__ or module == _DATA_LOADER and not is_module:  # the file is being hashed, or has samples
+            return {}
         if module.startswith(_COMMAND):
-            readers = [] if module == _DATA_LOADER and not is_module else readers
             break
         # An edited file also calls the unedited code, which reads checkpoints and the like.
-        is_edit = file in _edited_files and not is_ours
-        if is_edit or module in _watched or file in _watched or source.is_users_file(file):
-            readers.append(os.path.abspath(file))
-            at_import |= frame.f_code.co_name == "<module>" and module != "__main__"
-        elif frame.f_code.co_name == "<module>" and not readers:  # a library is loading its own settings
+        is_ours = module.startswith("aldsgd.") and not module.startswith(("aldsgd.al_dsgd", source.__name__))
+        if not (is_ours and is_below_ours):
+            found[code] = module
+        is_below_ours |= is_ours
+        if code.co_name == "<module>" and (is_ours or source.is_installed(code.co_filename)):  # it loads its settings
             break
-        else:
-            is_ours |= module.startswith("aldsgd.") and module != source.__name__
-    return dict.fromkeys(readers, at_import)
+    return found

@@ -27,7 +27,7 @@ def imported(name: str) -> Any:
         # Behind the folder of the console command, whose worker processes must find our packages first.
         sys.path.insert(int(sys.path[:1] == [str(folder())]), str(Path.cwd()))
     _check_not_hidden(module)
-    opened_files.watch(module)
+    opened_files.in_commands.listen()
     with of_the_user(f"{name} cannot be loaded"):
         try:
             return getattr(importlib.import_module(module), attribute)

@@ -26,16 +26,26 @@ import numpy as np
 from aldsgd.support.as_python import digest, ours
 from aldsgd.support.errors import one_line
 from aldsgd.tracking import source
+from aldsgd.tracking.certified import edits
 from aldsgd.tracking.environment import variables_read
 from aldsgd.tracking.imports import folders_with
-from aldsgd.tracking.module_state import is_torch
 from aldsgd.tracking.opened_files import hash_of_file
-from aldsgd.tracking.used_variables import ATOMS, Parts, Used, bound_to, instructions, is_users_function, operands
+from aldsgd.tracking.used_variables import (
+    ATOMS,
+    Parts,
+    Used,
+    bound_to,
+    instructions,
+    is_torch,
+    is_users_function,
+    operands,
+)
 
 #: The description of a value that names a device. A run is the same on every device.
 DEVICE = ("a device",)
 _LOADS = ("LOAD_GLOBAL", "LOAD_NAME", "LOAD_DEREF")
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
+_LIBRARIES = {"torch", "numpy", *sys.stdlib_module_names}
 #: A path of this length belongs to an object that makes up new parts without end.
 _LONGEST_PATH = 10_000
 
@@ -71,16 +81,9 @@ class Values(Used):
         self.given |= {f"/environment/{name!r}": text for name, text in variables.items()}
         self.is_built_in &= not self.code
 
-    @property
-    def codes(self) -> list[CodeType]:
-        return [each.__code__ for each in self.code if isinstance(each, FunctionType)]
-
     def note(self, path: str, description: object) -> None:
         if description is not ...:
             self._found[path] = repr(description)
-
-    def has(self, value: object) -> bool:
-        return id(value) in self._paths
 
     def split(self, path: str, value: Any) -> Parts:
         try:
@@ -135,11 +138,8 @@ class Values(Used):
             self.sizes[path] = len(value)
             return ..., dict(enumerate(sorted(value, key=_order)))
         if isinstance(value, type):
-            members = ((base, *each) for base in value.__mro__ for each in vars(base).items())
-            patches = [each for each in members if is_users_function(getattr(each[2], "__func__", each[2]))]
-            self.patches += patches
             self.is_built_in &= ours(value)
-            return _name_of(value), {name: member for _, name, member in reversed(patches)}
+            return _name_of(value), self._patches_of(value)
         if isinstance(value, FunctionType) or hasattr(kind, "cache_info"):
             return self._split_library_function(value)
         if isinstance(value, np.ndarray | np.generic) and not value.dtype.hasobject or is_torch(value, "Tensor"):
@@ -150,11 +150,23 @@ class Values(Used):
         if ours(kind) and is_dataclass(kind):
             own = ((each, getattr(value, each.name)) for each in fields(kind))
             changed = {each.name: part for each, part in own if not _is_default(part, each.default)}
-            return kind.__name__, {(name,): part for name, part in changed.items() if name != "origin"}
+            parts = {(name,): part for name, part in changed.items() if name != "origin"}
+            return kind.__name__, parts | self._patches_of(kind)
         is_log = isinstance(value, io.IOBase) and (value.closed or not value.readable())
         if is_log or kind in _LOCKS or value is os.environ:  # the environment counts by its variables
             return ..., {}
         return self._split_as_pickle(value)
+
+    def _patches_of(self, kind: type) -> dict[Any, Any]:
+        """Return the replaced members of a class. A method makes its rules later, from the classes beside it."""
+        owners = [*kind.__mro__]
+        for base in filter(ours, kind.__mro__) if hasattr(kind, "finish_construction") else ():
+            beside = vars(sys.modules[base.__module__]).values()
+            owners += [each for each in beside if isinstance(each, type) and ours(each)]
+        members = ((owner, *each) for owner in dict.fromkeys(owners) for each in vars(owner).items())
+        patches = [(owner, name, member) for owner, name, member in members if _is_patch(owner, member)]
+        self.patches += patches
+        return {(owner.__name__, name): member for owner, name, member in patches}
 
     def _split_container(self, path: str, value: Any) -> Parts:
         """An empty container has no description, like one that is left out as a log."""
@@ -207,6 +219,24 @@ class Values(Used):
         return found | {"base": _changed(base, passed | assigned | {"seed": None})}
 
 
+def runs_only_builtin_code(*objects: object) -> bool:
+    """Return whether nothing is edited, and some objects reach only code of this package.
+
+    Other code may count, draw or branch on the host, which the replay of a CUDA graph skips.
+    """
+    return not edits() and Values(objects).is_built_in
+
+
+def _is_patch(owner: type, member: Any) -> bool:
+    """Return whether a member of a class is a function of the user's, or in our classes one of any other package."""
+    if not isinstance(function := getattr(member, "__func__", member), FunctionType):
+        return False
+    package = str(function.__globals__.get("__name__")).partition(".")[0]
+    if package.startswith("namedtuple_") or package == "aldsgd" and not edits():
+        return False
+    return is_users_function(function) or ours(owner) and package not in {"aldsgd", *_LIBRARIES}
+
+
 def _arguments(method: Any) -> dict[str, Any]:
     """Return the arguments of a method. Our constructors leave out the defaults, and a seed that is the run's."""
     arguments = vars(method).get("made_with", {})
@@ -233,7 +263,7 @@ def _name_of(value: Any) -> object:
     module = str(value.__module__)
     if (package := module.partition(".")[0]) == "aldsgd":
         return value.__name__
-    if package in ("torch", "numpy", *sys.stdlib_module_names):
+    if package in _LIBRARIES:
         return module, value.__qualname__
     file = getattr(sys.modules.get(module), "__file__", None) or ""
     return package, value.__qualname__, source.is_installed(file) and hash_of_file(file)

@@ -21,8 +21,8 @@ from aldsgd.engines.loop import WARM_UP, beside
 from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.step import Step
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.tracking.values import runs_only_builtin_code
 from aldsgd.training.gradients import Passes
-from aldsgd.training.own_code import runs_only_builtin_code
 from aldsgd.training.self_check import check_update
 from aldsgd.workers.flat_models import remembered
 from aldsgd.workers.optimizer import LocalRule

@@ -1,16 +1,15 @@
 """Know a run from Python by all that its method, model, loss and settings can reach, which no field can name."""
 
-import inspect
 import uuid
 from collections.abc import Mapping
 from typing import Any
 
-from aldsgd.method.algorithm import Algorithm, nested
+from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.as_python import digest
 from aldsgd.tracking import source
-from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edited_paths, edits, file_of
+from aldsgd.tracking.certified import METHOD_FILES, concerns_dataset, edited_paths, edits
 from aldsgd.tracking.environment import conceal
-from aldsgd.tracking.opened_files import Inputs
+from aldsgd.tracking.opened_files import OpenedFiles, hash_of_file, stamp
 from aldsgd.tracking.values import DEVICE, Values, describe_code
 from aldsgd.training.settings import Settings
 
@@ -33,7 +32,7 @@ class Reach:
     def __init__(self, *objects: object) -> None:
         self.objects, self._token = objects, uuid.uuid4().hex
         self._first = self._started = Values(objects)
-        self._inputs = Inputs(self._first.codes)
+        self._opened = OpenedFiles().listen() if self._first.codes else OpenedFiles()
         self._describe(set())
 
     @property
@@ -43,7 +42,8 @@ class Reach:
     def start(self) -> None:
         """Describe it again when training starts. The program may have changed it since the model was built."""
         self._started = Values(self.objects)
-        self._inputs.listen(self._started.codes)
+        if self._started.codes:
+            self._opened.listen()
 
     def finish(self, *, changes_are_logs: bool = False, behaviour: object = None) -> "Reach":
         """Leave out the logs, which are the containers that have grown.
@@ -52,7 +52,7 @@ class Reach:
             changes_are_logs: Whether it is known that nothing which the run has changed affects the next run.
             behaviour: Numbers that show what the part does, and so what it has read unnoticed.
         """
-        self._inputs.close()
+        self._opened.close()
         first, last = self._first, Values(self.objects)
         before, after = (each.given | each.derived for each in (self._started, last))
         logs = _logs.setdefault(frozenset(map(describe_code, first.codes)), set())
@@ -74,7 +74,12 @@ class Reach:
 
         first, started = self._first, self._started
         named = dict(filter(lambda file: not is_log(file[0]), started.files.items())).values()
-        self.files = {file: hashed for file, hashed in named if file not in self._inputs.written} | self._inputs.read
+        opened, written = self._opened.by({*first.codes, *started.codes}.__contains__)
+        # Only the first run of a program reads the modules that it imports.
+        modules = {module.__file__ for module in source.loaded_modules({each.path for each in opened}).values()}
+        self.files = {file: hashed for file, hashed in named if file not in written}
+        for read in (each for each in opened if not each.is_write and each.path not in modules):
+            self.files[read.path] = hash_of_file(read.path) if read.stamp == stamp(read.path) else repr(read.stamp)
         self.unknown = [*joined(first.unknown, started.unknown).values()]
         self.given, self.derived = joined(first.given, started.given), joined(first.derived, started.derived)
         self.given |= {"/files": repr([*self.files.values()]), "/unknown": self._token if self.unknown else ""}
@@ -124,13 +129,6 @@ def reaches_of(method: Algorithm, build: object, loss: object, settings: Setting
     return {"model": Reach(build), "method": method_reach(method)} | own
 
 
-def edits_of(algorithm: Algorithm, dataset: str) -> list[str]:
-    """Return the edits of this project that matter for a method on a dataset."""
-    classes = (kind for method in nested(algorithm) for kind in type(method).__mro__)
-    files = {getattr(inspect.getmodule(kind), "__file__", None) for kind in classes}
-    return [
-        edit
-        for edit in edits()
-        if concerns_dataset(edit, dataset)
-        and (not edit.startswith(METHOD_FILES) or source.project_files()[file_of(edit)] in files)
-    ]
+def edits_of(dataset: str) -> list[str]:
+    """Return the edits of this project that matter for every method. That of a method's file is in its reach."""
+    return [edit for edit in edits() if concerns_dataset(edit, dataset) and not edit.startswith(METHOD_FILES)]

@@ -89,7 +89,7 @@ def _custom_parts(trainer: "aldsgd.Trainer", *, has_named_model: bool) -> dict[s
     reaches, model = dict(trainer.reaches), trainer.workers.modules[0]
     shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
     reaches["model"].derived["/layers"] = ADDRESS.sub("", repr([model, shapes]))
-    reaches["method"].given["/edits"] = repr(edited := edits_of(trainer.algorithm, trainer.data.name))
+    reaches["method"].given["/edits"] = repr(edited := edits_of(trainer.data.name))
     is_known = {"model": has_named_model, "method": reaches["method"].is_built_in and not edited}
     return {part: reach for part, reach in reaches.items() if not is_known.get(part)}
 

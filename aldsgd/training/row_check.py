@@ -13,7 +13,7 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.iteration import State, started
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
-from aldsgd.training.own_code import runs_only_builtin_code
+from aldsgd.tracking.values import runs_only_builtin_code
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
 from aldsgd.workers.virtual_workers import drawing

@@ -16,7 +16,7 @@ from aldsgd.method.checks import GIVEN, checked
 from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 from aldsgd.tracking import module_state
-from aldsgd.tracking.used_variables import used_in_run
+from aldsgd.tracking.used_variables import Used, is_large, used_by, used_in_run
 from aldsgd.training.fingerprint import Reach
 from aldsgd.training.rehearsal import FIRST, rehearse
 from aldsgd.training.settings import Settings
@@ -24,6 +24,8 @@ from aldsgd.training.settings import Settings
 #: What a state holds for itself, in a loop of one's own.
 ITS_OWN = {"t", "placed", "_model", "_look", "_losses"}
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random, torch.Generator)
+#: The name of each variable or attribute -> its value, and what is ``inside`` that.
+Contents = dict[str, tuple[Any, Any]]
 
 
 def inside(value: Any) -> Any:
@@ -33,58 +35,43 @@ def inside(value: Any) -> Any:
     return plain(value) if isinstance(value, list | dict | set | deque | np.ndarray) else getattr(value, "_version", 0)
 
 
-def attributes(method: Algorithm) -> dict[str, tuple[Any, Any]]:
-    """Return what a run must not change: the attributes of its method, and the variables of the user's modules."""
-    return _attributes(method) | {name: (value, inside(value)) for name, value in module_state.variables().items()}
-
-
-def _attributes(method: Algorithm) -> dict[str, tuple[Any, Any]]:
-    """The attributes of a method and those inside it, each with what is ``inside`` it. Methods of this package remember
-    nothing there; whoever trains may change their options."""
+def attributes(method: Algorithm) -> Contents:
+    """The attributes of a method and those inside it. Methods of this package remember nothing there; whoever trains
+    may change their options."""
     own = {name: value for name, value in vars(method).items() if name != "made_with"}
     found = {} if ours(type(method)) else {name: (value, inside(value)) for name, value in own.items()}
     for value in own.values():
         if isinstance(value, Algorithm):
-            found = _attributes(value) | found
+            found = attributes(value) | found
     return found
 
 
-def warn_of_changed(
-    method: Algorithm, before: dict[str, tuple[Any, Any]], state: SimpleNamespace, anew: bool = True
-) -> bool:
+def _variables(used: Used) -> Contents:
+    return {name: (value, inside(value)) for name, value in used.variables().items() if not is_large(value)}
+
+
+def _changed(before: Contents, now: Contents) -> list[str]:
+    pairs = ((name, *each, *before.get(name, (..., 0))) for name, each in now.items())
+    return [name for name, value, held, known, then in pairs if value is not known or held != then]
+
+
+def warn_of_changed(method: Algorithm, before: Contents, state: SimpleNamespace, anew: bool = True) -> bool:
     """Warn where a method has other ``attributes`` than ``before`` it trained, or a ``state`` that it has not declared;
     whether there is such. anew: whether torch's and NumPy's random numbers begin anew each epoch."""
-    changed: list[str] = []
-    of_modules: list[str] = []
-    for name, (value, held) in attributes(method).items():
-        known, then = before.get(name, (..., 0))
-        is_imported_since = "." in name and not any(other.startswith(f"{name.rpartition('.')[0]}.") for other in before)
-        if (value is not known or held != then) and not is_imported_since:
-            (of_modules if "." in name else changed).append(name)
-    if of_modules:
-        _warn_of_variables(of_modules)
     if further := sorted(vars(state).keys() - {*ITS_OWN, *GIVEN, *method.state}):
         warnings.warn(
             f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so this run "
             "cannot be resumed from a checkpoint; declare it",
             stacklevel=3,
         )
-    if changed:
+    if changed := _changed(before, attributes(method)):
         advice = "; in update, draw from torch.rand or np.random, which are reseeded each epoch" if anew else ""
         warnings.warn(
             f"{type(method).__name__} changes its {', '.join(changed)} while it trains; the change carries over to the "
             f"next run, and this run cannot be resumed from a checkpoint, so declare it in the method's state{advice}",
             stacklevel=3,
         )
-    return bool(changed or of_modules or further)
-
-
-def _warn_of_variables(names: list[str]) -> None:
-    warnings.warn(
-        f"{', '.join(names)} changes during training. Each run starts from its first value, but checkpoints do not "
-        "carry it, so this run cannot be resumed; declare it in the method's state",
-        stacklevel=4,
-    )
+    return bool(changed or further)
 
 
 def checked_without_trace(method: Algorithm) -> Algorithm:
@@ -110,8 +97,9 @@ class CodeWatch:
         if self.reaches and not self.reaches["method"].is_built_in:
             with module_state.preserved(self.method):
                 self.steps = rehearse(self.method, Settings(), FIRST, range(FIRST), seed=0)
-        self.first_attributes, self.used = attributes(self.method), used_in_run(self.method)
-        self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
+        self.code, self.watched = used_in_run(self.method), used_by(*module_state.watched_modules())
+        self.first, self.first_attributes = module_state.Snapshot(*self.code), attributes(self.method)
+        self.first_variables = _variables(self.watched) | _variables(self.first.used)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -122,19 +110,11 @@ class CodeWatch:
             steps = self.steps if name == "method" and repeats else []
             reach.finish(changes_are_logs=bool(steps) and not differs, behaviour=steps)
 
-    def _values(self) -> dict[str, tuple[int, Any]]:
-        return {
-            f"{module.__name__}.{name}": (id(value := vars(module).get(name)), inside(value))
-            for module, names in self.used.names.items()
-            for name in sorted(names)
-            if not module_state.is_large(vars(module).get(name))
-        }
-
     def _compare_next_run(self) -> tuple[bool, bool]:
         """Return whether the first steps of a next run would differ, and whether the method ever repeats them."""
-        if not self.used.code:
+        if not self.code:
             return False, True
-        present = module_state.Snapshot({}, self.used)
+        present = module_state.Snapshot(*self.code)
 
         def steps_from(snapshot: module_state.Snapshot) -> list[float]:
             snapshot.restore()
@@ -148,12 +128,19 @@ class CodeWatch:
 
     def warn_of_unsaved_state(self, state: SimpleNamespace) -> bool:
         """Warn if the method has changed values that no checkpoint holds, and return whether it has."""
-        if warn_of_changed(self.method, self.first_attributes, state):
-            return True
-        if matters := all(self._compare_next_run()):
-            changed = [name for name, value in self._values().items() if value != self.first_values.get(name)]
-            _warn_of_variables(changed or [f"a variable beside {type(self.method).__name__}"])
-        return matters
+        has_attributes = warn_of_changed(self.method, self.first_attributes, state)
+        names = _changed(self.first_variables, _variables(self.watched))
+        # Outside a command, the variables belong to the program, which may log to them.
+        if not (has_attributes or names) and all(self._compare_next_run()):
+            names = _changed(self.first_variables, _variables(self.first.used))
+            names = names or [f"a variable beside {type(self.method).__name__}"]
+        if names:
+            warnings.warn(
+                f"{', '.join(names)} changes during training. Each run starts from its first value, but checkpoints do "
+                "not carry it, so this run cannot be resumed; declare it in the method's state",
+                stacklevel=3,
+            )
+        return has_attributes or bool(names)
 
 
 def warn_of_draws(method: Algorithm, step: Step, t: int) -> None:

@@ -54,7 +54,7 @@ def _pickle(call: Call) -> bytes:
     """
     reached, modules = Values(call.objects), dict[str, ModuleType]()
     assigned: list[tuple[object, str, Any]] = [*reached.patches]
-    names = {*(owner.__name__ for owner in reached.names), *(each.__module__ for each in reached.code)} - {"__main__"}
+    names = {each.__module__ if isinstance(each, type) else each.__name__ for each in reached.owners} - {"__main__"}
     for module in filter(None, map(sys.modules.get, names)):
         if source.is_users_file(getattr(module, "__file__", "")):
             modules[module.__name__] = module
@@ -64,7 +64,7 @@ def _pickle(call: Call) -> bytes:
         for name in modules.keys() - cloudpickle.list_registry_pickle_by_value():
             cloudpickle.register_pickle_by_value(modules[name])
             registered.callback(cloudpickle.unregister_pickle_by_value, modules[name])
-        imported = {name: module for name, module in modules.items() if reached.has(module)}
+        imported = {name: module for name, module in modules.items() if module in reached.owners}
         try:
             return bytes(cloudpickle.dumps((call.function, imported, assigned)))
         except (pickle.PicklingError, TypeError) as error:

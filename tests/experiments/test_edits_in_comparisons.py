@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from aldsgd import DPSGD, compare, load, read_results, train
+from aldsgd.al_dsgd import Averaging
 from aldsgd.graphs import ring
 from tests.helpers.users_project import enter, forget
 
@@ -109,6 +110,13 @@ def test_logs_do_not_retrain(notebook, capsys):
     assert numbers(main, "a") == numbers(main, "a") and main.LOG["leaders"]
     said = capsys.readouterr().err
     assert "search: 4 of 4" in said and "final runs: 2 of 2" in said
+
+
+def test_a_replaced_function_of_a_builtin_rule_retrains(notebook, monkeypatch):
+    main = notebook("from aldsgd import ALDSGD as Mine\nsettings = dict(build='logistic')")
+    first = numbers(main, "a")
+    monkeypatch.setattr(Averaging, "C", lambda self, W, S_N, S_tau: W)
+    assert first != numbers(main, "a") == numbers(main, None)
 
 
 def test_what_cannot_be_hashed_is_retrained_and_one_line_says_why(notebook, capsys):

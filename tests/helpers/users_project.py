@@ -18,6 +18,6 @@ def forget():
     """Make the next command start like a new process."""
     for name in [name for name in sys.modules if name.startswith("my_")]:
         del sys.modules[name]
-    for state in (users_code._LOADED, opened_files._reads, opened_files._written):
+    for state in (users_code._LOADED, opened_files.in_commands.first):
         state.clear()
     importlib.invalidate_caches()

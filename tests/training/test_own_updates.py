@@ -10,7 +10,7 @@ from torch import nn
 from aldsgd import ALDSGD, DPSGD, Exchange, Settings, Step, load
 from aldsgd.al_dsgd import Averaging
 from aldsgd.graphs import ring
-from aldsgd.training import own_code
+from aldsgd.tracking import values
 from aldsgd.training.start_run import trainer_for
 from baselines.related.quasi_global import QuasiGlobal
 from tests.helpers.pretended_gpu import pretended
@@ -80,12 +80,12 @@ def test_a_coefficient_that_changes_between_epochs_gets_a_new_graph():
 
 def test_edited_or_replaced_code_is_not_builtin(monkeypatch):
     method = ALDSGD(DPSGD(ring(3)))
-    assert own_code.runs_only_builtin_code(method, method.step(0))
+    assert values.runs_only_builtin_code(method, method.step(0))
     with monkeypatch.context() as patch:
         patch.setattr(Averaging, "C", lambda self, W, S_N, S_tau: W)
-        assert not own_code.runs_only_builtin_code(method, method.step(0))
-    monkeypatch.setattr(own_code, "edits", lambda: ("aldsgd/network/one_process.py:0",))
-    assert not own_code.runs_only_builtin_code(method, method.step(0))
+        assert not values.runs_only_builtin_code(method, method.step(0))
+    monkeypatch.setattr(values, "edits", lambda: ("aldsgd/network/one_process.py:0",))
+    assert not values.runs_only_builtin_code(method, method.step(0))
 
 
 def test_adam_and_a_loss_with_weights_give_the_models_of_the_cpu():

@@ -10,7 +10,7 @@ A command that only shows results runs none of the code, and so compares only it
 """
 
 from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -127,9 +127,9 @@ class Version:
         if is_file(name):
             return self.code.present_hash(name)
         if self.produced.get(name) is None and name in self.probes and execution is not None:
-            with opened_files.recording() as paths:
+            with closing(opened_files.OpenedFiles().listen()) as opened:
                 self.produced[name] = self.probes[name].run(execution)
-            self.early_paths |= paths
+            self.early_paths |= {each.path for each in opened.first.values()}
         return self.produced.get(name)
 
     def changed(self, inputs: Inputs, execution: Execution | None) -> list[str]:
@@ -140,12 +140,10 @@ class Version:
     def first_hash(self, execution: Execution | None) -> str:
         """Return the hash that the code gets in an empty folder."""
         if self._first_hash is None and execution is not None and self.code.modules:
-            with opened_files.recording() as paths:
-                beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
+            beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
             if None not in beginning:
-                self._first_files = {
-                    name: each for name, each in self.code.early_files(paths).items() if each != OUTPUT
-                }
+                early = self.code.early_files(self.early_paths)
+                self._first_files = {name: each for name, each in early.items() if each != OUTPUT}
                 files = sorted(filter(None, [*self._first_files.values(), self.source[VALUES]]))
                 self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
         return self._first_hash or self.code.modules_hash

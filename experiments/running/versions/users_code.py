@@ -21,11 +21,11 @@ from aldsgd.support import installation
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
-from aldsgd.tracking import module_state, opened_files, source
+from aldsgd.tracking import module_state, opened_files, source, used_variables
 from aldsgd.tracking.certified import edits, file_of
 from aldsgd.tracking.imports import folders_with, imported_files, packages_around
 from aldsgd.tracking.loaded_values import LoadedValues
-from aldsgd.tracking.opened_files import Read, hash_of_file
+from aldsgd.tracking.opened_files import Opening, hash_of_file
 from aldsgd.tracking.syntax import syntax_hash, syntax_nodes
 from aldsgd.tracking.users_modules import OURS, imported, of_the_user
 
@@ -56,7 +56,7 @@ class Code:
     modules: dict[Path, bytes]
     modules_hash: str
     beside: dict[Path, bytes]
-    mentioned: list[Read]
+    mentioned: list[Opening]
     earlier_hashes: Collection[str] = ()
     key_hashes: dict[tuple, str] = field(default_factory=dict)
 
@@ -74,12 +74,12 @@ class Code:
 
     def files(self, without: Collection[str] = ()) -> dict[str, str]:
         """Return the hash of each file that the code has read so far, ``without`` those at some paths."""
+        opened, written = self._opened()
         unchanged = (read for read in self.mentioned if read.stamp == opened_files.stamp(read.path))
-        reads = {read.path: read for read in (*unchanged, *opened_files.reads_of(self.modules))}
         files = {}
-        for read in filter(self._is_input, reads.values()):
+        for read in {read.path: read for read in (*unchanged, *opened)}.values():
             is_same = read.stamp == opened_files.stamp(read.path) or read.path.endswith(".py") and source.is_frozen()
-            if read.path not in without:
+            if self._is_input(read) and read.path not in without and read.path not in written:
                 files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
         return files
 
@@ -88,16 +88,20 @@ class Code:
 
         A file that it has written, such as a cache that the next command will read, has ``OUTPUT`` instead.
         """
-        early = [read for read in opened_files.reads_of(self.modules) if read.at_import or read.path in of_beginning]
-        outputs = {self._name_of(read): OUTPUT for read in early if opened_files.is_output(read.path)}
-        return {self._name_of(read): _hash_of(read.path) for read in early if self._is_input(read)} | outputs
+        opened, written = self._opened()
+        early = (read for read in opened if (read.at_import or read.path in of_beginning) and self._is_input(read))
+        return {self._name_of(read): OUTPUT if read.path in written else _hash_of(read.path) for read in early}
 
-    def _is_input(self, read: Read) -> bool:
+    def _opened(self) -> tuple[list[Opening], set[str]]:
+        files = {*map(str, self.modules)}
+        return opened_files.in_commands.by(lambda code: os.path.abspath(code.co_filename) in files)
+
+    def _is_input(self, read: Opening) -> bool:
         is_code = Path(read.path) in self.modules or read.path.endswith(".py") and not source.is_users_file(read.path)
         is_ours = any(map(Path(read.path).is_relative_to, (installation.PACKAGE, Path(os.path.abspath(cache_dir())))))
-        return not (is_code or is_ours or opened_files.is_output(read.path))
+        return not (is_code or is_ours)
 
-    def _name_of(self, read: Read) -> str:
+    def _name_of(self, read: Opening) -> str:
         """Name a file without an absolute path: "./" is the working directory, and no prefix means ``root``."""
         path = Path(read.path)
         if read.is_relative:
@@ -136,7 +140,7 @@ def code_of(name: str) -> Code:
     if module.__name__ not in _LOADED or _LOADED[module.__name__][0] is not module.__spec__:
         with of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
             code = _read_module(Path(os.path.abspath(inspect.getfile(module))), module.__name__)
-        module_state.watch(file for file in code.modules if source.is_users_file(file))
+        module_state.watched.update(filter(source.is_users_file, map(str, code.modules)))
         _LOADED[module.__name__] = module.__spec__, code
     elif stale := _LOADED[module.__name__][1].values.stale_modules():
         for each in stale:
@@ -169,10 +173,12 @@ def _read_edits(entries: tuple[str, ...]) -> Code:
     modules: dict[Path, bytes] = {}
     for file in edited:
         # The library never imports the scripts, so a module that an edit takes from among them is the user's.
-        helpers = set() if file in scripts else scripts
-        modules |= imported_files(file, folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
-    opened_files.watch(*(modules.keys() - edited), edited=edited)
-    module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parents[1]))
+        own = set() if file in scripts else scripts
+        modules |= imported_files(file, folders_with, lambda path: _is_users(path) or path in own)  # noqa: B023
+    opened_files.in_commands.listen()
+    helpers = {str(file) for file in modules.keys() - edited if not file.is_relative_to(Path(__file__).parents[1])}
+    used_variables.helpers.update(helpers)
+    module_state.watched.update(helpers, map(str, edited))
     earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
     mentioned = [read for read in _mentioned_files(modules) if not read.path.endswith(".py")]
     return Code(
@@ -219,14 +225,14 @@ def _locally_installed() -> frozenset[Path]:
     return frozenset(files)
 
 
-def _mentioned_files(modules: Mapping[Path, bytes]) -> Iterator[Read]:
+def _mentioned_files(modules: Mapping[Path, bytes]) -> Iterator[Opening]:
     """Yield the files that string constants name, in the working directory or beside the module."""
     for file, content in modules.items():
         constants = (node.value for node in syntax_nodes(content) if isinstance(node, ast.Constant))
         for name in (value for value in constants if isinstance(value, str) and _FILE_NAME.fullmatch(value)):
             places = [os.path.expanduser(name), os.path.join(file.parent, name)]
             for place in [*filter(os.path.isfile, places)][:1]:
-                yield Read(os.path.abspath(place), not os.path.isabs(place), opened_files.stamp(place))
+                yield Opening(os.path.abspath(place), not os.path.isabs(place), opened_files.stamp(place))
 
 
 def _hash_of(path: str) -> str:
