@@ -184,7 +184,7 @@ class Options:
 @dataclass(frozen=True)
 class Setting:
     """What a method is built on: the workers, their graphs, the seed, the steps, and the method that it may wrap; rate:
-    makes step -> learning rate as a share of the one that is named."""
+    makes step -> learning rate as a share of the one that is named; loaded: the graphs, unless ``graph`` names some."""
 
     workers: int
     seed: int
@@ -196,10 +196,13 @@ class Setting:
     epochs: int = 1
     core: Callable[[], Any] | None = None
     rate: Callable[[], Callable[[int], float]] | None = None
+    loaded: tuple[Topology, ...] = ()
 
     @cached_property
     def topologies(self) -> tuple[Topology, ...]:
         """The graphs used in turn. Raises ConfigError where there is none of that name or size."""
+        if self.loaded and self.graph is None:
+            return self.loaded
         if self.schedule is not None:
             raise ConfigError(
                 f"graph {brief(self.graph)} is a schedule with its own weights, which this method does not support; "

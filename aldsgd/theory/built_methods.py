@@ -3,7 +3,7 @@
 import math
 import warnings
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import cache
 from typing import Any
 
@@ -18,17 +18,6 @@ from aldsgd.method.step import Exchange, Given, Gossip, Step
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.mixing import STEPS_PER_EPOCH, GossipStep
 from aldsgd.tracking.users_modules import of_the_user
-
-
-@dataclass(frozen=True)
-class _GivenGraphs(catalogue.Setting):
-    """A method's setting whose graphs are loaded already."""
-
-    loaded: tuple[Topology, ...] = ()
-
-    @property
-    def topologies(self) -> tuple[Topology, ...]:  # type: ignore[override]
-        return self.loaded if self.graph is None else super().topologies  # a method may name a graph of its own
 
 
 def entry_of(method: str | type) -> catalogue.Method:
@@ -58,7 +47,7 @@ def build_method(
     name, known = getattr(method, "__name__", method), options_of(method, options)
     if unknown := sorted(set(options) - known):
         raise ConfigError(f"{unknown[0]} is not an option of {name}; it has: {', '.join(sorted(known)) or 'none'}")
-    setting = _GivenGraphs(
+    setting = catalogue.Setting(
         workers=workers,
         seed=0,
         steps_per_epoch=STEPS_PER_EPOCH,

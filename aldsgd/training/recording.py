@@ -94,6 +94,12 @@ def _custom_parts(trainer: "aldsgd.Trainer", *, has_named_model: bool) -> dict[s
     return {part: reach for part, reach in reaches.items() if not is_known.get(part)}
 
 
+def environment_of(trainer: "aldsgd.Trainer") -> dict[str, Any]:
+    """Return the versions, the hardware and the commit with which a run was trained."""
+    gpu = torch.cuda.get_device_name(device) if (device := trainer.workers.device).type == "cuda" else None
+    return environment(gpu, trainer.threads.count)
+
+
 def store_run(run: Run, rows: list[dict], store: RunStore, trainer: "aldsgd.Trainer") -> Path:
     """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
@@ -102,13 +108,11 @@ def store_run(run: Run, rows: list[dict], store: RunStore, trainer: "aldsgd.Trai
     reaches = {part: trainer.reaches[part] for part in run.meta["extra"].get("reach", ())}
     for unknown in [each for reach in reaches.values() for each in reach.unknown][:1]:
         print(f"this run joins no other seeds: it can reach {unknown}, which cannot be hashed", file=sys.stderr)
-    stored_runs, device = list(store.runs()), trainer.workers.device
+    stored_runs = list(store.runs())
     run = _with_other_seeds(_without_new_options(run, stored_runs, trainer.history.first), stored_runs, reaches)
-    gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
-    made_with = environment(gpu, trainer.threads.count)
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final, method_columns(rows[0])
     try:
-        with store.writer(run.config, made_with, *layout) as writer:
+        with store.writer(run.config, environment_of(trainer), *layout) as writer:
             writer.append(rows)
             return writer.finish(run.meta["extra"]).file
     except AlreadyComplete as error:

@@ -23,12 +23,11 @@ from aldsgd.graphs import Topology
 from aldsgd.method.algorithm import Algorithm, names_of
 from aldsgd.method.catalogue import Method, Setting
 from aldsgd.records.keys import canonical, key, stem, without_folders
-from aldsgd.records.provenance import environment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.recording import ALWAYS
+from aldsgd.training.recording import ALWAYS, environment_of
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.watching import bar
@@ -47,17 +46,6 @@ class _Trained(NamedTuple):
     warnings: list[tuple[str, Any]]
     files: set[tuple[str, str]]
     is_first_rank: bool
-
-
-@dataclass(frozen=True)
-class _GivenGraphs(Setting):
-    """A setting whose graphs are objects, and not names."""
-
-    given: tuple[Topology, ...] = ()
-
-    @property
-    def topologies(self) -> tuple[Topology, ...]:  # type: ignore[override]
-        return self.given
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,14 +68,14 @@ class Setup:
         """Return the method of a run with this seed for its random numbers, as a command builds it."""
         settings, workers = Settings(**self.settings_of(job)), self.graphs[0].n
         _, steps = divide(self.data, workers, settings, names_of(self.graphs))
-        setting = _GivenGraphs(
+        setting = Setting(
             workers=workers,
             seed=seed,
             steps_per_epoch=steps,
             disconnected=self.allow_disconnected,
             epochs=settings.epochs,
             rate=lambda: partial(factor, replace(settings, seed=seed), steps),
-            given=self.graphs,
+            loaded=self.graphs,
         )
         parts = discovery.nested_methods(self.entry, job.options, None)
         with drawing("own method", seed):
@@ -134,10 +122,9 @@ class Setup:
             error.add_note(f"in {name}")
             raise
         assert result.trainer is not None
-        run, device = result.as_run(job.contender.label), result.workers.device
-        gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
-        made_with = environment(gpu, result.trainer.threads.count)
-        meta = {"environment": made_with, **run.meta, "csv_sha256": hashlib.sha256(run.text.encode()).hexdigest()}
+        run = result.as_run(job.contender.label)
+        checksum = hashlib.sha256(run.text.encode()).hexdigest()
+        meta = {"environment": environment_of(result.trainer), **run.meta, "csv_sha256": checksum}
         files = {file for reach in result.trainer.reaches.values() for file in reach.files.items()}
         warned = [(str(each.message), each.category) for each in caught or ()]
         return _Trained(replace(run, config=config, meta=meta), warned, files, result.average is not None)
