@@ -177,15 +177,8 @@ class Run:
         return self._frame(rows, lambda name: name != "worker" and not name.startswith(_OF_ONE_MODEL))
 
     @cached_property
-    def curve(self) -> "pd.DataFrame":
-        """The rows of ``network`` that were tested on the same samples: without the last where those before it, if
-        there are any, took a part of the test set (``interim_images``). Between tests on different samples nothing can
-        be read."""
-        return self.network[self.on_curve]
-
-    @cached_property
     def on_curve(self) -> np.ndarray:
-        """Which evaluations are those of ``curve``."""
+        """Which evaluations used the same samples: all but the last, if those before it took ``interim_images``."""
         part = self.config.get("interim_images") or np.inf
         last = self.series("epoch") == self.config.get("epochs")
         apart = part < (self.config.get("test_images") or np.inf) and not last.all()

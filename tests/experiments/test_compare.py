@@ -140,10 +140,10 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
     for method in ("dpsgd", "single"):
         run = select(tmp_path, f"method={method}").runs[0]
         mean = run.network["mean_accuracy"]
-        assert list(run.curve["epoch"]) == [1, 2]
+        assert list(run.series("epoch")[run.on_curve]) == [1, 2]
         assert value_at(run, 2.5) == pytest.approx(mean[1])
         assert value_at(run, 3) == pytest.approx(mean[2])
-    assert len(select(tmp_path, "method=whole").runs[0].curve) == 3  # the part is all
+    assert select(tmp_path, "method=whole").runs[0].on_curve.sum() == 3  # the part is all
     ends = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
     assert common_end(ends, "epochs") == 3
     write(tmp_path, "late", range(2), slope=0.5)
@@ -171,7 +171,7 @@ def test_a_single_test_is_its_own_curve(tmp_path):
     for method, epochs in (("dpsgd", 1), ("single", 3)):
         write(tmp_path, method, range(2), interim_images=200, epochs=epochs, tested=range(1, epochs + 1))
     once, often = (select(tmp_path, f"method={method}") for method in ("dpsgd", "single"))
-    assert list(once.runs[0].curve["epoch"]) == [1] and list(often.runs[0].curve["epoch"]) == [1, 2]
+    assert [list(run.series("epoch")[run.on_curve]) for run in (once.runs[0], often.runs[0])] == [[1], [1, 2]]
     assert common_end([once, often], "epochs") == 1
     assert len(figure_of([once, often]).axes) == 3
 
