@@ -111,12 +111,13 @@ def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
 @contextmanager
 def preserved(method: object = None) -> Iterator[None]:
     """Undo what the block does to the variables of the watched modules, and to those that a method uses."""
-    snapshot = Snapshot(*watched_modules(), *used_in_run(method))
+    before = watched_modules()
+    snapshot = Snapshot(*before, *used_in_run(method))
     try:
         yield
     finally:
         snapshot.restore()
         for module in watched_modules():
-            if module not in snapshot.used.owners:  # first imported by the block, so only running it resets it
+            if module not in before:  # first imported by the block, so only running it again gives its first state
                 file = str(module.__file__)
                 exec(compile(source.read(file), file, "exec", dont_inherit=True), vars(module))

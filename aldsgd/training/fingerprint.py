@@ -78,7 +78,7 @@ class Reach:
         # Only the first run of a program reads the modules that it imports.
         modules = {module.__file__ for module in source.loaded_modules({each.path for each in opened}).values()}
         self.files = {file: hashed for file, hashed in named if file not in written}
-        for read in (each for each in opened if not each.is_write and each.path not in modules):
+        for read in (each for each in sorted(opened) if not each.is_write and each.path not in modules):
             self.files[read.path] = hash_of_file(read.path) if read.stamp == stamp(read.path) else repr(read.stamp)
         self.unknown = [*joined(first.unknown, started.unknown).values()]
         self.given, self.derived = joined(first.given, started.given), joined(first.derived, started.derived)

@@ -9,6 +9,7 @@ import pytest
 from aldsgd import DPSGD, Settings, Step, Trainer, extend, load, train
 from aldsgd.graphs import ring
 from aldsgd.support.errors import ConfigError
+from aldsgd.tracking import module_state
 from aldsgd.workers import models
 
 DATA = load("digits").subset(64, 16)
@@ -64,6 +65,14 @@ def test_a_second_run_equals_the_first_and_the_program_keeps_its_results(monkeyp
     assert RESULTS[0][-1]["averaged_loss"] == RESULTS[1][-1]["averaged_loss"]
     with pytest.raises(ConfigError):
         extend(result, 1)
+
+
+def test_a_file_whose_edit_was_undone_is_not_run_again(monkeypatch):
+    monkeypatch.setattr(module_state, "watched", {models.__file__})
+    function = models.for_data
+    with module_state.preserved():
+        pass
+    assert models.for_data is function
 
 
 def test_a_log_of_the_method_stays_and_holds_no_rehearsal(tmp_path):
