@@ -22,6 +22,7 @@ from pathlib import Path
 from pkgutil import resolve_name
 
 from aldsgd.records.listings import NoExperiments, names
+from aldsgd.records.log_files import is_bundled
 from aldsgd.support.atomic import replace_file
 from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
@@ -33,7 +34,7 @@ from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.missing import require_log, warn_of_missing_runs
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.study.catalogue import folder_for, load_log, paper_studies, recorded_studies, refresh_logs, study_named
+from experiments.study.catalogue import folder_for, folder_logs, load_log, paper_studies, refresh_logs, study_named
 from experiments.study.lookup import loading_once, remembered
 
 #: The name of a table that is not a study's -> the function in ``experiments`` that makes it from a results folder.
@@ -97,7 +98,7 @@ def table(name: str, root: Path | str = "results") -> Table:
     try:
         listed = names(root)
     except NoExperiments:  # the paper's tables need no list, so this is an error only if they have no runs either
-        listed = [study.output for study in recorded_studies(root)]
+        listed = list(folder_logs(root))
     if name in TABLES:
         return resolve_name(f"experiments.{TABLES[name]}")(folder)
     study, _, preset = name.partition(".")
@@ -137,7 +138,7 @@ def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str
     """Return the name itself or, for "all", the tables of which the folder has runs, with the paper's first."""
     if name != "all":
         return [name]
-    return [each for study in recorded_studies(root, paper_only=paper) for each in study.output_names(root)]
+    return list(folder_logs(root, paper_only=paper))
 
 
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
@@ -241,9 +242,9 @@ def main(arguments: list[str] | None = None) -> int:
                 raise ConfigError("--page-width is for LaTeX tables, and must be between 3 and 30 inches")
             found = table_names(name, options.results, paper=options.paper)
             text = render_tables(found, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
-            for each in found:
+            for each in () if is_bundled(options.results) else found:
                 own, _, preset = each.partition(".")
-                if (study := study_named(own)).seeds and own in (study.name, study.output) and not study.is_listed:
+                if (study := study_named(own)).seeds and own in (study.name, study.output):
                     warn_of_missing_runs(study, load_log(own, options.results, preset or None), options.results)
             if chosen == "csv" and len(found) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)

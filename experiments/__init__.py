@@ -4,7 +4,7 @@ The scripts are main_result, final_accuracy, convergence, sparsity, communicatio
 one of them to the update, read these functions in order:
 
     1. ``run_study`` in cli/study_command.py reads the options. It hands the script's ``trials`` to
-       cli/study_training.py and cli/training.py, which find the missing runs by their keys. running/record.py makes the
+       cli/request.py and cli/training.py, which find the missing runs by their keys. running/record.py makes the
        key of a run, and running/versions/ decides which stored runs belong to your edits and your own code.
     2. ``train_missing`` in running/runner.py, with running/dispatch.py, distributes these runs over the cores or GPUs.
     3. ``train_run`` in running/one_run.py builds the data, the models and the method of one run, from

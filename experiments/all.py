@@ -16,40 +16,37 @@ figures.all draws the figures.
 
 import sys
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
-from functools import partial
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.records.store import RunStore
 from aldsgd.support.commands import registry
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
+from experiments.cli.changes import Changes
 from experiments.cli.heading import print_edits, print_heading
-from experiments.cli.run_lists import (
-    RunList,
-    add_list_options,
-    distinct,
-    lacking_runs,
-    plan_command,
-    reuses_recorded_runs,
-)
-from experiments.cli.training import train
+from experiments.cli.request import Action, Request
+from experiments.cli.run_lists import add_list_options, distinct, lacking_runs
+from experiments.cli.training import train_requests
 from experiments.running.command import Session, command
-from experiments.running.configuration import Planned
-from experiments.running.cost import by_seed, format_costs
+from experiments.running.configuration import Planned, RunConfig
+from experiments.running.cost import by_seed, describe_space, format_costs
 from experiments.running.download_hint import print_download_hint
 from experiments.running.gpus import check_gpus
-from experiments.running.options import execution, launched, parser
-from experiments.running.versions.present import present
+from experiments.running.options import Execution, Parser, execution, launched, parser
 from experiments.shared.rates import NoRate
-from experiments.study.catalogue import default_folder, paper_studies, study_named, with_extended
+from experiments.study.catalogue import paper_studies, study_named, with_extended
 from experiments.study.definition import Study
-from experiments.study.lookup import loading_once
+from experiments.study.lookup import as_stored, loading_once
 
-Runs = Sequence[Planned]
+
+def add_options(arguments: Parser) -> None:
+    """Add the options of a command that trains several studies."""
+    arguments.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="train only these, such as sparsity")
+    add_list_options(arguments)
+    arguments.set_defaults(show=False, precision=None)
 
 
 def select_studies(only: Sequence[str] | None = None, *, paper: bool = False) -> list[Study]:
@@ -64,43 +61,77 @@ def select_studies(only: Sequence[str] | None = None, *, paper: bool = False) ->
     return [study for name, study in known.items() if not only or name in wanted]
 
 
-def plan_studies(studies: Sequence[Study], options: Namespace, folder: str) -> tuple[list[RunList], list[str]]:
-    """Return the runs of each study, and a note for each one that cannot be trained at this preset."""
-    run_lists, notes = [], []
-    selection = {"seeds": options.seeds, "link": options.link, "adapt": partial(present, folder=folder)}
+def plan_studies(studies: Sequence[Study], options: Namespace, how: Execution) -> tuple[list[Request], list[str]]:
+    """Return the request for each study, and a note for each one that cannot be trained at this preset."""
+    changes = Changes({} if options.precision in (None, RunConfig.precision) else {"precision": options.precision})
+    requests, notes = [], []
     for study in studies:
         if options.preset not in study.seeds:
             notes.append(f"{study.name} is left out: it has no preset {options.preset}")
             continue
+        request = Request(study, options, options.preset, how, Action.TRAIN, options.seeds, changes)
         try:
-            run_lists += plan_command([study], options.preset, folder, **selection)
+            request.plan()
         except NoRate as error:
             notes.append(f"{study.name} is left out: {error}")
-    return run_lists, notes
+        else:
+            requests.append(request)
+    return requests, notes
 
 
-def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
+def labelled(requests: Sequence[Request]) -> list[Planned]:
     """Return every run once, with the name of the first study that needs it before its label."""
-    runs = [(f"{name}: {label}", seed, config) for name, own in entries.items() for label, seed, config in own]
+    runs = [(f"{each.study.output}: {label}", seed, config) for each in requests for label, seed, config in each.runs]
     for _, _, config in runs:
         config.hold()
     return distinct(runs)
 
 
-def not_recorded(run_list: RunList, study: Study, recorded: str) -> RunList:
-    """Return the runs that the project's results do not provide. A stored list of runs cannot span two folders."""
-    if study.is_listed:
-        return replace(run_list, runs=[]) if run_list.is_stored_in(recorded) else run_list
-    return replace(run_list, runs=lacking_runs(run_list.runs, [recorded]))
+def train_studies(
+    session: Session,
+    name: str,
+    studies: Sequence[Study],
+    options: Namespace,
+    *,
+    select: Callable[[Sequence[Planned]], list[Planned]] = list,
+    isolate: bool = False,
+) -> None:
+    """Say how many runs each study lacks, and train them unless the command only lists.
 
+    Args:
+        select: Chooses among the runs of all studies, and orders them.
+        isolate: Train in worker processes, so that a failed run does not stop the others.
+    """
+    options.list |= options.measure
+    how = execution(options)
+    if not options.list:
+        check_gpus(how)
+    if isolate and not how.all_cores:
+        how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
+    requests, notes = plan_studies(studies, options, how)
+    runs = select(labelled(requests))
+    configs = [config for *_, config in runs]
+    print_heading(f"Preset {options.preset}", configs)
+    print_edits(configs)
 
-def summary(totals: Mapping[str, int], run_lists: Sequence[RunList], missing: Runs) -> list[str]:
-    """Return a line per experiment that says how many of its runs are complete."""
-    keys, lines = {config.key for _, _, config in missing}, []
-    for each in run_lists:
-        left = len(keys & {config.key for _, _, config in each.runs})
-        lines.append(f"  {each.name:24s} {totals[each.name] - left:5} of {totals[each.name]} runs")
-    return lines
+    folders = dict.fromkeys(folder for request in requests for folder in reversed(request.folders))
+    print(*notes, f"Results in {' and '.join(folders or [str(how.results)])}:", sep="\n")
+    lacking: set[str] = set()
+    for request in requests:
+        lacking |= (own := {config.key for *_, config in request.missing})
+        print(f"  {request.study.output:24s} {len(request.runs) - len(own):5} of {len(request.runs)} runs")
+    missing = [config for config in configs if config.key in lacking]
+    if options.list or not missing:
+        print(format_costs(by_seed(missing), how, measure=options.measure) + describe_space(missing, how))
+    print(f"Preset {options.preset}: {amount(len(runs), 'run')}, {len(missing)} missing.")
+    storing = [] if options.list else [request for request in requests if request.stores_runs]
+    new = {config.key for request in storing for *_, config in lacking_runs(request.runs, request.folders[1:])}
+    if own_runs := as_stored([run for run in runs if run[2].key in new], str(how.results)):
+        train_requests(
+            session, name, storing, own_runs, list_if_interrupted=True, skip_absent_data=not isolate, isolate=isolate
+        )
+    else:
+        print_download_hint(configs, how)
 
 
 @loading_once()
@@ -111,43 +142,13 @@ def main(session: Session) -> None:
         action="store_true",
         help="train only the runs of our six experiments' tables; --preset gives their size",
     )
-    arguments.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="train only these, such as sparsity")
-    add_list_options(arguments)
+    add_options(arguments)
     options = arguments.parse_args()
-    options.list |= options.measure
     if launched() > 1:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
-    how = execution(options)
-    if not options.list:
-        check_gpus(how)
-    if not how.all_cores:
-        how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
-    studies = {study.output: study for study in select_studies(options.only, paper=options.paper)}
-    run_lists, notes = plan_studies([*studies.values()], options, str(how.results))
-    configs = [config for _, _, config in labelled({each.name: each.runs for each in run_lists})]
-    print_heading(f"Preset {options.preset}", configs)
-    print_edits(configs)
-
-    totals = {each.name: len(distinct(each.runs)) for each in run_lists}
-    folders = [str(how.results)]
-    if reuses_recorded_runs(options, how):
-        folders.insert(0, default_folder())
-        run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
-    runs = labelled({each.name: each.runs for each in run_lists})
-    missing = [run for run in runs if RunStore(how.results).load(run[2].record()) is None]
-    print(*notes, f"Results in {' and '.join(folders)}:", *summary(totals, run_lists, missing), sep="\n")
-    if options.list or not missing:
-        print(format_costs(by_seed([config for _, _, config in missing]), how, measure=options.measure))
-    if options.list or not runs:
-        print_download_hint(configs, how)
-        return
-    # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
-    paper = {study.output for study in paper_studies()}
-    lists = [each for each in run_lists if missing or each.name not in paper]
-    logs = [(studies[each.name], each.preset) for each in run_lists if not each.edited_files]
-    train(session, "all", runs, how, lists=lists, logs=logs, list_if_interrupted=True, isolate=True)
+    train_studies(session, "all", select_studies(options.only, paper=options.paper), options, isolate=True)
 
 
 if __name__ == "__main__":

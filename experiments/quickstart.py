@@ -27,7 +27,7 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.settings import GRAPH, SEEDS
 from experiments.shared.scales import PLAIN, Entry, method
-from experiments.study.catalogue import BUNDLED, from_configurations, study_named
+from experiments.study.catalogue import BUNDLED, from_configurations, load_log
 
 #: Not one of ``experiments.all``.
 APART = True
@@ -63,7 +63,7 @@ def run_quickstart(session: Session) -> None:
 
 def print_headline() -> None:
     """Print the recorded main result and the command that shows all of it."""
-    if study_named("main_result").coverage(BUNDLED, "paper"):
+    if not load_log("main_result", BUNDLED, "paper").empty:
         print("\nThe paper's main result, from our recorded runs (not trained by this command):")
         print(f"\n{to_terminal(main_headline_table(Path(BUNDLED)))}\n")
         print(f"Next: {call('main_result', '--preset', 'paper', '--show')}")

@@ -23,7 +23,7 @@ from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from experiments.report.selections import logs_outside_experiments, unlisted_runs
 from experiments.running.command import plain_warnings
-from experiments.study.catalogue import folder_for, load_log, recorded_studies, refresh_logs, study_named
+from experiments.study.catalogue import folder_for, folder_logs, load_log, refresh_logs, study_named
 from experiments.study.definition import Study
 from experiments.study.lookup import loading_once
 from figures.catalogue import draw_study
@@ -54,11 +54,6 @@ def _computed(results: Path) -> list[str]:
     ]
 
 
-def _figures_of_study(results: Path, study: Study) -> list[Draw]:
-    """Return the functions that draw a study at the presets that are shown if the user names none."""
-    return [partial(draw_study, study, preset=name.partition(".")[2]) for name in study.output_names(results)]
-
-
 def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
@@ -67,17 +62,18 @@ def selected(results: Path, request: str) -> list[Draw]:
             raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
         return [import_module(module).draw for module in modules]
     study = study_named(name)
-    if not (presets := study.recorded_presets(results)):
-        known = _computed(results) + [study.name for study in recorded_studies(results)]
-        raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(known)}")
-    if preset and preset not in presets:
+    if not study.load(results, preset or None).empty:
+        presets = [preset] if preset else [each.partition(".")[2] for each in study.shown_presets(results).values()]
+        return [partial(draw_study, study, preset=each) for each in presets]
+    if presets := [each for each in {**study.seeds, **lists(results, study.output)} if len(study.load(results, each))]:
         raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")
-    return [partial(draw_study, study, preset=preset)] if preset else _figures_of_study(results, study)
+    known = dict.fromkeys([*_computed(results), *(study.name for study, _ in folder_logs(results).values())])
+    raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(known)}")
 
 
 def _has_only_baselines(results: Path, study: Study) -> bool:
     """Return whether a study merely shares some baselines with a user's other runs, which ``runs`` shows together."""
-    if study.is_listed or is_bundled(results) or lists(results, study.output) or not unlisted_runs(results):
+    if is_bundled(results) or lists(results, study.output) or not unlisted_runs(results):
         return False
     return load_log(study.name, results)["baseline"].eq("").all()
 
@@ -87,20 +83,22 @@ def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) 
         return [function for request in only for function in selected(results, request)]
     computed = [] if paper else _computed(results)
     try:
-        studies = recorded_studies(results, paper_only=paper)
+        studies = {name: study for name, (study, _) in folder_logs(results, paper_only=paper).items()}
     except ConfigError:
         if not computed:
             raise
-        studies = []
-    studies = [study for study in studies if study.output not in ON_REQUEST] or studies
-    if not paper and (left_out := [study.output for study in studies if _has_only_baselines(results, study)]):
+        studies = {}
+    studies = {name: study for name, study in studies.items() if name not in ON_REQUEST} or studies
+    if not paper and (left_out := [name for name, study in studies.items() if _has_only_baselines(results, study)]):
         print(
             f"left out, because methods are missing or have changed settings: {', '.join(left_out)}. To draw one, "
             "repeat its training command with --show, or use --page.",
             file=sys.stderr,
         )
-        studies = [study for study in studies if study.output not in left_out]
-    functions = [function for study in studies for function in _figures_of_study(results, study)]
+        studies = {name: study for name, study in studies.items() if name not in left_out}
+    functions: list[Draw] = [
+        partial(draw_study, study, preset=name.partition(".")[2]) for name, study in studies.items()
+    ]
     return [*functions, *(import_module(COMPUTED[name][0]).draw for name in computed)]
 
 

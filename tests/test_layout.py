@@ -139,7 +139,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
-        declared = [study.output for study in [study_named(script.name)] if not study.is_listed]
+        declared = [study.output for study in [study_named(script.name)] if not study.full_log]
         assert list(script.tables) == declared, script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}

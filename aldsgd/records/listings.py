@@ -217,16 +217,6 @@ def write_experiment(
         return write_list(root, name, preset, runs)
 
 
-def add_to_list(root: Path, name: str, preset: str, runs: list[dict]) -> Path:
-    """Add entries to a list, in place of those with the same label and seed, and return its file."""
-    check_experiment(root, name, preset)
-    with lists_locked(root):
-        check_undamaged(root, name, preset)
-        given = set(map(_place, runs))
-        others = [entry for entry in _present_entries(root, name, preset) if _place(entry) not in given]
-        return write_list(root, name, preset, runs + others)
-
-
 def lists_locked(root: Path) -> AbstractContextManager[None]:
     """Return the lock to hold between reading a folder's lists or logs and replacing them."""
     return locked(root / "experiments" / ".lock")

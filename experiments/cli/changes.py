@@ -13,9 +13,9 @@ from aldsgd.tables.words import COEFFICIENTS, shareable, symbol
 from baselines import discovery
 from experiments.cli.sweep_options import accept_several, at_default, at_each_point, take_axes
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.running.options import Parser, add_fields, add_option, finite, is_numeric, read_fields
+from experiments.running.options import Parser, add_fields, add_option, finite, is_numeric, positive, read_fields
 from experiments.study.definition import Study
-from experiments.study.overrides import PAPER_METHODS, Overrides, as_flags, describe, flag_of, method_options
+from experiments.study.overrides import PAPER_METHODS, Overrides, as_flags, flag_of, method_options
 
 #: The tables show accuracy, so the language models are left out.
 MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
@@ -109,10 +109,6 @@ class Changes:
         """Return what follows a label in a sweep, such as ", lambda_N = 0.1"."""
         return "".join(f", {symbol(name)} = {overrides.get(name, 'default')}" for name in self.swept)
 
-    def note(self) -> str:
-        """Return the sentence that says what the user changed."""
-        return describe(self.typed)
-
     def adds_runs(self, study: Study, preset: str) -> bool:
         """Return whether they ask for runs that the study does not declare, and do not just select rows."""
         if not self:
@@ -147,6 +143,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     )
     group.add_argument("--dataset", help=f"one of {', '.join(CLASSIFICATION_SETS)}, or your own (docs/data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
+    group.add_argument("--workers", type=positive, help="number of workers; a ring replaces the paper's graphs")
     group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
     group.add_argument("--lr", type=number, help="learning rate of every method")
     add_fields(group, RunConfig, skip=[name for name in NAMES if name not in SETTINGS])
@@ -217,6 +214,10 @@ def _read_overrides(options: argparse.Namespace) -> Overrides:
 
 def read_changes(options: argparse.Namespace) -> Changes:
     """Return what a command line changes. Raises ConfigError for a value that no run can have."""
+    if options.data:
+        from experiments.running.run_options import named_data
+
+        options.dataset = named_data(options) or options.dataset  # --data table:sales.csv, as in experiments.run
     if options.graph:
         from experiments.cli.graph_option import complete_graph_options  # which recorded tables do not need
 

@@ -1,11 +1,10 @@
-"""Show the runs of changed settings or edited code beside the original ones, and remember them for the page."""
+"""Show the runs of changed settings or edited code beside the original ones."""
 
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import pandas as pd
 
@@ -22,20 +21,17 @@ from baselines.discovery import variant_of
 from experiments.cli import output
 from experiments.cli.references import note_on_gains, retrain_references
 from experiments.cli.request import Action, Request
-from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
 from experiments.report.effect import effect_name, effect_table
 from experiments.report.layouts import print_table, to_latex
-from experiments.running.configuration import RunConfig
 from experiments.running.cost import describe_cost
 from experiments.running.wrapping import wrapped
-from experiments.shared.trials import Plan, Trial
-from experiments.study.catalogue import default_folder
-from experiments.study.changed import changed_experiments, remember
+from experiments.shared.trials import Plan, Trial, runs_of
+from experiments.study.changed import ChangedExperiment, changed_experiments
 from experiments.study.earlier_version import against_earlier_version
 from experiments.study.lookup import find_runs
-from experiments.study.overrides import as_flags
-from experiments.study.sweep import CODE, Sweep, make_sweep, planned_runs
+from experiments.study.overrides import as_flags, describe
+from experiments.study.sweep import Sweep, make_sweep
 
 NO_UNEDITED_RUNS = (
     "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "
@@ -43,154 +39,118 @@ NO_UNEDITED_RUNS = (
 )
 
 
-def _arguments(request: Request) -> list[str]:
-    return [*request.changes.flags(without_folders=True), *request.other_flags()]
+def _comparisons(points: Sequence[Plan], defaults: Sequence[Plan], swept: Sequence[str], folder: str) -> list[Sweep]:
+    """Return the comparison with each default, and that with the unedited code. There, a sweep has its default."""
+    sweeps = [make_sweep(default, points, swept) for default in defaults or [None] * bool(swept)]
+    of_code = against_earlier_version((defaults if swept and defaults else points)[0], folder)
+    return [*sweeps, *([of_code] if of_code else [])]
 
 
-def _further_seeds(request: Request) -> list[int]:
-    """Return the seeds for which the same command was run before. ``--seeds`` selects only its own."""
-    if request.options.seeds:
-        return []
-    command = request.study.name, request.preset, [*map(without_folder, _arguments(request))]
-    experiments = changed_experiments(Path(request.own_folder))
-    return [seed for each in experiments if (each.script, each.preset, each.changes) == command for seed in each.seeds]
+def _describe_edits(plan: Plan) -> tuple[list[str], str]:
+    """Return the words that file names get for edited code, and the sentence that captions get."""
+    if not (edits := sorted({edit for trial, _ in plan for edit in trial.config.record().get("edits", ())})):
+        return [], ""
+    return ["edited", edit_hash(edits)], f"Edited code: {listed(edit.partition(':')[0] for edit in edits)}."
 
 
-def _describe(plan: Plan, flags: Sequence[str], *notes: str) -> dict[str, Any]:
-    """Return the columns of a log that say what is changed: as words for its file names, and as sentences."""
-    if edits := sorted({edit for trial, _ in plan for edit in trial.config.record().get("edits", ())}):
-        flags = [*flags, "edited", edit_hash(edits)]
-        notes = *notes, f"Edited code: {listed(edit.partition(':')[0] for edit in edits)}."
-    return {"changes": shlex.join(flags), "change_note": " ".join(filter(None, notes))}
+def changed_experiment(request: Request) -> ChangedExperiment:
+    """Return what a request has changed. Without ``--seeds``, it has those for which its command was run before."""
+    study, changes, folder = request.study, request.changes, request.own_folder
+    points = [*map(request.plan, changes.points)]
+    sweeps = _comparisons(points, [*map(request.plan, request.defaults)], changes.swept, folder)
+    words, note_on_edits = _describe_edits(points[0])
+    notes = [describe(changes.typed), note_on_edits]
+    if epochs := request.execution.extend:
+        notes.insert(1, f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate.")
+        shorter = replace(request, execution=replace(request.execution, extend=None))
+        sweeps += [] if changes.swept else [make_sweep(shorter.plan(), points, reference="shorter run")]
 
-
-def _describe_request(request: Request) -> dict[str, Any]:
-    epochs = request.execution.extend
-    extension = f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate." if epochs else ""
-    flags = [*request.changes.flags(), *request.other_flags()]
-    return _describe(request.plan(request.changes.points[0]), flags, request.changes.note(), extension)
-
-
-def _stem(request: Request) -> str:
-    changes = _describe_request(request)["changes"]
-    return output.file_stem(request.study.output, request.preset, changes, request.seeds or ())
-
-
-def _sweeps_of_settings(request: Request) -> list[Sweep]:
-    """Return the comparisons with each default, the closest first, and with the runs that were extended."""
-    changes, points = request.changes, [*map(request.plan, request.changes.points)]
-    sweeps = [make_sweep(request.plan(default), points, changes.swept) for default in request.defaults]
-    if changes.swept:
-        return sweeps or [make_sweep(None, points, changes.swept)]
-    if request.execution.extend:
-        shorter = replace(request, execution=replace(request.execution, extend=0))
-        sweeps.append(make_sweep(shorter.plan(changes.points[0]), points, reference="shorter run"))
-    return sweeps
-
-
-def _sweep_of_code(request: Request) -> Sweep | None:
-    """Return the edited code beside the unedited code, if there is an edit. A sweep has its default settings here."""
-    overrides = (request.defaults if request.changes.swept and request.defaults else request.changes.points)[0]
-    edited = request.plan(overrides)
-    if (of_custom_code := against_earlier_version(edited, request.own_folder)) or not request.edited_files:
-        return of_custom_code
-    return make_sweep(replace(request, with_edits=False).plan(overrides), [edited], [CODE])
-
-
-def remember_changes(request: Request, sweeps: Sequence[Sweep] | None = None) -> None:
-    """Let the page of the user's folder show this command. It is called before training, which may be interrupted."""
-    if (folders := request.folders[request.study.output])[0] == request.own_folder:
-        remember(
-            folders,
-            _stem(request),
-            [*map(request.plan, request.changes.points)],
-            _sweeps_of_settings(request)[:1] if sweeps is None else sweeps,
-            script=request.study.name,
-            preset=request.preset,
-            changes=_arguments(request),
-            change_note=_describe_request(request)["change_note"],
-        )
-
-
-def _advice_on_default(request: Request, default: Plan, folders: Sequence[str]) -> str:
-    """Return how to train the runs that a comparison with the default lacks."""
-    changed = {config.key for config in planned_runs(request.plan(request.changes.points[0]))}
-    wanted = planned_runs(default)
-    missing = [config for config, run in zip(wanted, find_runs(wanted, folders), strict=True) if run is None]
-    flags = next((as_flags(each) for each in request.defaults if request.plan(each) == default), None)
-    if flags is None or all(config.key in changed for config in missing):
-        return ""
-    advice = f"To compare with the default setting, train it and repeat this command: {request.training_command(flags)}"
-    return f"{advice}\n{describe_cost(missing, request.execution)}".strip()
+    arguments = [*changes.flags(without_folders=True), *request.other_flags()]
+    seeds = [] if request.seeds else study.extra_seeds(folder, request.preset)
+    for earlier in () if request.options.seeds else changed_experiments(Path(folder)):
+        if (earlier.script, earlier.preset, earlier.changes) == (
+            study.name,
+            request.preset,
+            [*map(without_folder, arguments)],
+        ):
+            seeds += earlier.seeds
+    typed = shlex.join([*changes.flags(), *request.other_flags(), *words])
+    return ChangedExperiment(
+        name=output.file_stem(study.output, request.preset, typed, request.seeds or ()),
+        script=study.name,
+        preset=request.preset,
+        changes=arguments,
+        change_note=" ".join(filter(None, notes)),
+        seeds=seeds,
+        points=points,
+        comparisons=sweeps,
+        # Nobody has asked to train a default or the unedited code, so their runs may also be the project's.
+        uses_recorded_runs=request.reuses_recorded_runs,
+    )
 
 
 def show_changes(request: Request, destination: output.Destination) -> None:
     """Print the study's table, unless the command is a sweep, and then the effect of each kind of change."""
-    study, changes, seeds = request.study, request.changes, _further_seeds(request)
-    # Nobody has asked to train a default or the unedited code, so their runs may also be the project's.
-    folders = [request.own_folder]
-    folders += [default_folder([study], request.preset)] * reuses_recorded_runs(request.options, request.execution)
-    paired_seeds = seeds + ([] if request.seeds else study.extra_seeds(request.own_folder, request.preset))
-    described = _describe_request(request)
-
-    def with_log(sweep: Sweep) -> tuple[Sweep, pd.DataFrame]:
-        return sweep, sweep.log(folders, paired_seeds, study=study.name, preset=request.preset, **described)
-
-    candidates = [*map(with_log, _sweeps_of_settings(request))]
-    of_settings = [pair for pair in candidates if len(pair[1])][:1] or candidates[:1]
-    of_edit = [with_log(sweep)] if (sweep := _sweep_of_code(request)) else []
-    logs = [log for _, log in (*of_settings, *of_edit) if len(log)]
+    study, experiment = request.study, changed_experiment(request)
+    compared = experiment.compare(request.own_folder)
     if request.action is Action.TRAIN:
-        if retrain_references(logs, request.execution):
+        if retrain_references([log for _, log in compared], request.execution):
             show_changes(replace(request), destination)  # a copy has not yet looked for the runs
             return
-        remember_changes(request, [sweep for sweep, _ in of_settings + of_edit * (not changes.swept)])
-
-    advice = ""
-    if not changes.swept:
-        shown = replace(study, output=request.run_list_of(study).stored_name) if study.is_listed else study
-        if study.is_listed:
-            log = shown.load_log(request.folders[study.output], request.preset)
-        else:
-            log = request.log(changes.points[0], seeds, full=True)
-        if log.empty:
+        if request.stores_runs:
+            experiment.save(request.own_folder)
+    if not request.changes.swept:
+        if (log := request.log(experiment.seeds, full=True)).empty:
             return
-        note = f"{described['change_note']} {note_on_gains(log)}".strip()
-        output.show(shown, log.assign(**described | {"change_note": note}), destination, request.seeds or ())
-        if request.edited_files and of_edit[0][1].empty:
-            advice = wrapped(NO_UNEDITED_RUNS)
-        elif of_settings and (len(of_settings[0][1]) or changes.asks_question):
-            advice = _advice_on_default(request, of_settings[0][0].default.plan, folders)
-    _show_effects(logs, _stem(request), destination)
-    if advice:
+        note = f"{experiment.change_note} {note_on_gains(log)}".strip()
+        log = log.assign(changes=shlex.join(experiment.changes), change_note=note)
+        output.show(study, log, destination, experiment.name)
+    _show_effects([log for _, log in compared], experiment.name, destination)
+    if not request.changes.swept and (advice := _advice(request, experiment, [sweep for sweep, _ in compared])):
         print(f"\n{advice}")
 
 
 def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figures: str | None) -> None:
     """Compare the points of ``experiments.run`` with the default, and its edited code with the unedited code."""
-    reference = runs.default or runs.points[0]
+    label = shown_label(variant_of((runs.default or runs.points[0]).record()))
+    plans: list[Plan] = [[(Trial(label, config, ""), seeds)] for config in runs.configs]
+    points, defaults = plans[: len(runs.points)], plans[len(runs.points) :]
+    words, note = _describe_edits(points[0])
+    experiment = ChangedExperiment(
+        name=output.file_stem("run", "", shlex.join([*runs.flags, *words]), seeds),
+        script="run",
+        changes=runs.flags,
+        change_note=note,
+        points=points,
+        comparisons=_comparisons(points, defaults, runs.names, folder),
+    )
+    if logs := [log for _, log in experiment.compare(folder)]:
+        experiment.save(folder)
+        destination = output.Destination(folder=Path(figures or OWN_FIGURES))
+        _show_effects(logs, experiment.name, destination)
+        output.write_pending(destination)
+    elif runs.names or words:
+        print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
 
-    def plan(config: RunConfig) -> Plan:
-        return [(Trial(shown_label(variant_of(reference.record())), config, ""), seeds)]
 
-    points, sweeps = [*map(plan, runs.points)], []
-    if runs.names:
-        sweeps.append(make_sweep(plan(runs.default) if runs.default else None, points, runs.names))
-    if of_custom_code := against_earlier_version(plan(reference), folder):
-        sweeps.append(of_custom_code)
-    elif reference.edited_files:
-        sweeps.append(make_sweep(plan(replace(reference, edits=())), [plan(reference)], [CODE]))
-    described = _describe(points[0], runs.flags)
-    logs = [sweep.log([folder], study="run", **described) for sweep in sweeps]
-    if not logs or logs[0].empty:
-        if runs.names or reference.edited_files:
-            print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
-        return
-    name = output.file_stem("run", "", described["changes"], seeds)
-    remember([folder], name, points, sweeps[:1], script="run", preset="", **described | {"changes": runs.flags})
-    destination = output.Destination(folder=Path(figures or OWN_FIGURES))
-    _show_effects([log for log in logs if len(log)], name, destination)
-    output.write_pending(destination)
+def _advice(request: Request, experiment: ChangedExperiment, shown: Sequence[Sweep]) -> str:
+    """Return how to train the runs that a comparison lacks."""
+    if request.edited_files and not any(sweep.is_of_code for sweep in shown):
+        return wrapped(NO_UNEDITED_RUNS)
+    # The comparisons begin with one for each default.
+    defaults = list(zip(request.defaults, experiment.comparisons, strict=False))
+    wanted = [each for each in defaults if each[1] in shown] or defaults * request.changes.asks_question
+    if not wanted:
+        return ""
+    overrides, sweep = wanted[0]
+    configs = [run.config for run in runs_of(sweep.default.plan)]
+    found = find_runs(configs, experiment.folders(request.own_folder))
+    missing = [config for config, run in zip(configs, found, strict=True) if run is None]
+    if {config.key for config in missing} <= {run.config.key for run in runs_of(experiment.points[0])}:
+        return ""
+    command = request.training_command(as_flags(overrides))
+    advice = f"To compare with the default setting, train it and repeat this command: {command}"
+    return f"{advice}\n{describe_cost(missing, request.execution)}".strip()
 
 
 def _write_effect(log: pd.DataFrame, table: Table, stem: Path, width: float) -> list[Path]:

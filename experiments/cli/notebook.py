@@ -11,11 +11,10 @@ from pathlib import Path
 import pandas as pd
 
 from aldsgd.records.archive import write_archive
-from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.outputs import write_output
-from experiments.cli.run_lists import complete_runs, plan_command
+from experiments.cli.run_lists import RunList
 from experiments.study.definition import Study
 
 #: Seeds below this are reserved for the recorded runs. Above it, two people almost never draw the same one.
@@ -70,14 +69,8 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
 
     A script lists its runs only when all have finished. Free sessions often end earlier, so they are listed here.
     """
-    (listed,) = plan_command([study], preset, str(folder), seeds=[seed])
-    finished = [
-        {"label": label, "seed": seed, "key": config.key}
-        for label, _, config in complete_runs(listed.runs, str(folder))
-    ]
-    if not finished:
+    if not RunList.of(study, preset, study.plan(preset, seeds=[seed])).write(str(folder)):
         return None
-    add_to_list(folder, listed.name, preset, finished)
     with tempfile.TemporaryDirectory() as temporary:
         write_archive(folder, path := Path(temporary, f"{study.name}-{preset}-seed-{seed}.zip"))
         return write_output(folder / path.name, path.read_bytes(), ": make room")

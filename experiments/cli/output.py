@@ -12,7 +12,6 @@ from pathlib import Path
 import pandas as pd
 
 from aldsgd.plots.widths import PAGE_WIDTH
-from aldsgd.records.listings import shown
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.forked import reporting, run_all
 from aldsgd.support.outputs import write_beside, write_output
@@ -55,8 +54,8 @@ def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = 
 
 
 @reporting()
-def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Sequence[int] = ()) -> None:
-    """Print the table of a log that has runs, and leave its files to ``write_pending``. ``seeds`` are chosen ones."""
+def show(study: Study, log: pd.DataFrame, destination: Destination, name: str) -> None:
+    """Print the table of a log that has runs, and leave its files to ``write_pending``. ``name`` is their stem."""
     table = study.table(log)
     subject, setting, notes = (
         table.caption.partition(describe_setting(log)) if table.concise else (table.caption, "", "")
@@ -64,29 +63,20 @@ def show(study: Study, log: pd.DataFrame, destination: Destination, seeds: Seque
     print_table(table._replace(caption=subject + setting), destination.wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
-    if destination.folder is not None and (destination.strict or not study.is_listed):
-        destination.pending.append(
-            partial(write_files, study, log, table, destination.folder, destination.width, seeds)
-        )
+    if destination.folder is not None and (destination.strict or not study.full_log):
+        stem = destination.folder / name
+        destination.pending.append(partial(write_files, study, log, table, stem, destination.width))
 
 
-def write_files(
-    study: Study, log: pd.DataFrame, table: Table, folder: Path, width: float, seeds: Sequence[int]
-) -> list[Path]:
+def write_files(study: Study, log: pd.DataFrame, table: Table, stem: Path, width: float) -> list[Path]:
     """Write the figure and the LaTeX table. Changed settings have no log in the results folder, and get one here."""
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
-    preset, changes = log.preset.iloc[0], log.changes.iloc[0]
-    if study.is_listed:
-        stem = folder / shown(log.attrs["folders"][0], study.output, preset)
-    else:
-        stem = folder / file_stem(study.output, preset, changes, seeds)
     latex = to_latex(table, study.output, width_beside(width))
     paths = write_beside(stem, save_figures(study, log, stem, width), {".tex": latex})
-    if changes:
-        paths.append(
-            write_output(folder / f"{file_stem(study.name, preset, changes, seeds)}.csv", to_csv(log).encode())
-        )
+    if log["changes"].iloc[0] or log["change_note"].iloc[0]:
+        name = f"{study.name}{stem.name.removeprefix(study.output)}.csv"
+        paths.append(write_output(stem.with_name(name), to_csv(log).encode()))
     return paths
 
 

@@ -3,21 +3,18 @@
 from argparse import Namespace, _ActionsContainer
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
 
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from experiments.running.configuration import Planned
-from experiments.running.options import OWN, Execution
-from experiments.shared.trials import block_names
-from experiments.study.catalogue import is_extended
+from experiments.shared.trials import Plan, block_names, runs_of
 from experiments.study.definition import Study
-from experiments.study.lookup import as_stored, find_runs, list_entries
+from experiments.study.lookup import find_runs
 
 
 @dataclass(frozen=True)
 class RunList:
-    """The labelled runs of one study at one preset, in the order in which they are trained.
+    """The labelled runs of one study at one preset, as a results folder lists them.
 
     Attributes:
         conditions: Label -> the name of the condition under which that row is compared.
@@ -30,47 +27,26 @@ class RunList:
     conditions: Mapping[str, str] = field(default_factory=dict)
     only_complete: bool = False
 
-    @property
-    def edited_files(self) -> list[str]:
-        """The files of this project that the user has edited, and that matter for these runs."""
-        return sorted({file for _, _, config in self.runs if config.edits for file in config.edited_files})
+    @classmethod
+    def of(cls, study: Study, preset: str, plan: Plan) -> "RunList":
+        """Return the list of some rows. One that stands for a log must also say which runs are missing."""
+        trials = runs_of(plan)
+        if study.full_log:
+            runs = [(trial.label, trial.config.seed, trial.config) for trial in trials]
+            return cls(
+                study.output, preset, runs, {trial.label: trial.comparison for trial in trials if trial.comparison}
+            )
+        blocks = block_names(trials)  # a label is unique only within its block
+        runs = [(f"{trial.label} ({blocks[trial.group]})", trial.config.seed, trial.config) for trial in trials]
+        return cls(study.output, preset, runs, only_complete=True)
 
-    @property
-    def stored_name(self) -> str:
-        """The name of the stored list. That of edited code never replaces that of the unedited code."""
-        return f"{self.name}_edited" if self.edited_files else self.name
-
-    def is_stored_in(self, folder: str) -> bool:
-        """Return whether a folder lists these runs under their labels, and has all of them."""
-        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.stored_name], self.preset)}
-        is_listed = listed and all((label, config.key) in listed for label, _, config in self.runs)
-        return bool(is_listed) and len(complete_runs(self.runs, folder)) == len(self.runs)
-
-    def write(self, folder: str) -> None:
-        """Store the list, if any of its runs is complete."""
+    def write(self, folder: str) -> bool:
+        """Store the list if any of its runs is complete, and return whether that is so."""
         if complete := complete_runs(self.runs, folder):
             runs = complete if self.only_complete else self.runs
             records = [(label, seed, config.record()) for label, seed, config in runs]
-            write_experiment(folder, self.stored_name, self.preset, records, self.conditions)
-
-
-def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection: Any) -> list[RunList]:
-    """Return the runs of each study of a command. The keyword arguments are those of ``Study.planned_runs``."""
-    run_lists = []
-    for study in studies:
-        planned = study.planned_runs(preset, **selection)
-        if study.is_listed:
-            labels = [trial.label for trial, _ in planned]
-            conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
-        else:  # a label is unique only within its group
-            names = block_names([trial for trial, _ in planned])
-            labels, conditions = [f"{trial.label} ({names[trial.group]})" for trial, _ in planned], {}
-        runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
-        # The paper's scripts reuse what earlier versions of paper_grid have stored.
-        if not study.is_listed or is_extended(study):
-            runs = as_stored(runs, folder)
-        run_lists.append(RunList(study.output, preset, runs, conditions))
-    return run_lists
+            write_experiment(folder, self.name, self.preset, records, self.conditions)
+        return bool(complete)
 
 
 def add_list_options(arguments: _ActionsContainer) -> None:
@@ -88,12 +64,6 @@ def add_list_options(arguments: _ActionsContainer) -> None:
 def asks_for_more_than_logs(options: Namespace) -> bool:
     """Return whether a command needs the runner even for runs that are recorded."""
     return bool(options.save_models or options.tensorboard or options.keep_state)
-
-
-def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
-    """Return whether a command takes runs from the project's results. Naming a folder or an engine rules that out."""
-    is_open = not options.results and execution.engine == "auto"
-    return is_open and execution.results == OWN and not asks_for_more_than_logs(options)
 
 
 def distinct(entries: Iterable[Planned]) -> list[Planned]:

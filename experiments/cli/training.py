@@ -3,10 +3,12 @@
 import os
 import warnings
 from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from aldsgd.data.catalogue import IMAGE_SETS
 from aldsgd.support.errors import ConfigError, amount
+from experiments.cli.request import Request
 from experiments.cli.run_lists import RunList, complete_runs, distinct, lacking_runs
 from experiments.running import runner
 from experiments.running.command import Session
@@ -15,6 +17,24 @@ from experiments.running.options import Execution, launched
 from experiments.study.catalogue import refresh_logs
 from experiments.study.definition import Study
 from experiments.study.lookup import forget
+
+
+def train_requests(
+    session: Session, name: str, requests: Sequence[Request], runs: Sequence[Planned], **options: bool
+) -> None:
+    """Train some runs of these requests, and let the user's folder show them. ``options`` are those of ``train``."""
+    lists, logs = [], []
+    for request in requests:
+        if request.is_changed:
+            from experiments.cli.effects import changed_experiment
+
+            # Before the training, so that the folder's page also shows an interrupted command.
+            changed_experiment(request).save(request.own_folder)
+        else:
+            run_list = RunList.of(request.study, request.preset, request.plan())
+            lists.append(replace(run_list, runs=request.to_store(run_list.runs)))
+            logs.append((request.study, request.preset))
+    train(session, name, runs, requests[0].execution, lists=lists, logs=logs, **options)
 
 
 def train(
@@ -40,9 +60,8 @@ def train(
         skip_absent_data: If only some of the datasets can be loaded, skip the runs on the others.
     """
     folder = str(execution.results)
-    for run_list in lists:
-        for _, _, config in run_list.runs:
-            config.hold()  # its key must not change if the user edits a source file during training
+    for _, _, config in (run for run_list in lists for run in run_list.runs):
+        config.hold()  # its key must not change if the user edits a source file during training
     complete_before = len(complete_runs(runs, folder)) if list_if_interrupted else 0
     should_list = False
     try:
@@ -51,7 +70,7 @@ def train(
             name,
             distinct(runs),
             execution,
-            listed=[(run_list.stored_name, run_list.preset) for run_list in lists],
+            listed=[(run_list.name, run_list.preset) for run_list in lists],
             select=without_absent_datasets if skip_absent_data else None,
             isolate=isolate,
         )

@@ -49,5 +49,5 @@ def require_log(name: str, folder: Path, preset: str | None = None) -> pd.DataFr
 
 def warn_of_missing_runs(study: Study, log: pd.DataFrame, folder: Path) -> None:
     """Print the hint for a user's folder. Most of our full-size runs are missing, and only the captions say so."""
-    if log["missing_runs"].any() and not study.is_listed and folder.resolve() != BUNDLED.resolve():
+    if log["missing_runs"].any() and log["preset"].iloc[0] in study.seeds and folder.resolve() != BUNDLED.resolve():
         print(_hint_for(study, log["preset"].iloc[0], folder, f"{study.output} is incomplete."), file=sys.stderr)

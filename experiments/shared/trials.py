@@ -1,7 +1,7 @@
 """One row of a paper table: a labelled run configuration and the comparison that it belongs to."""
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.tables.words import capitalized, plain_name, without_folder
@@ -56,8 +56,14 @@ class Trial:
         return self.config.dataset, self.config.model, graph, self.comparison
 
 
-#: Each row of a table, with the seeds that are planned for it.
+#: Each row of a table with its planned seeds. A row whose settings depend on the seed has an entry for each.
 Plan = Sequence[tuple[Trial, Sequence[int]]]
+
+
+def runs_of(plan: Plan) -> list[Trial]:
+    """Return a trial for each run, seed by seed."""
+    runs = [replace(trial, config=trial.config.but(seed=seed)) for trial, seeds in plan for seed in seeds]
+    return sorted(runs, key=lambda run: run.config.seed)
 
 
 def block_names(trials: Iterable[Trial]) -> dict[tuple[str, str, str, str], str]:
@@ -68,7 +74,9 @@ def block_names(trials: Iterable[Trial]) -> dict[tuple[str, str, str, str], str]
         parts[dataset, model, graph, comparison] = plain_name(dataset), plain_name(model), f"{level} graphs"
     differing = [place for place, names in enumerate(zip(*parts.values(), strict=True)) if len(set(names)) > 1]
     return {
-        group: ", ".join([*(own[place] for place in differing), group[-1]]) if differing else capitalized(group[-1])
+        group: ", ".join(filter(None, [*(own[place] for place in differing), group[-1]]))
+        if differing
+        else capitalized(group[-1])
         for group, own in parts.items()
     }
 
@@ -91,11 +99,11 @@ def method_name(trial: Trial) -> str:
     """
     label, config = trial.label, trial.config
     base = BASE_NAMES.get(base_algorithm(config))
-    if base is not None and is_variant(config):
-        name, on, rest = label.partition(" on ")
-        return f"{name} on {base}{_ROLES.get(f'AL-DSGD{on}{rest}', '')}"
+    name, on, rest = label.partition(" on ")
+    if base is not None and is_variant(config) and (role := _ROLES.get(f"AL-DSGD{on}{rest}")) is not None:
+        return f"{name} on {base}{role}"
     if base is None or label not in _ROLES:
-        return _PARTS.get(label, label)
+        return _PARTS.get(label, label) if trial.baseline else label
     return (f"AL-DSGD on {base}" if config.method == "aldsgd" else base) + _ROLES[label]
 
 
@@ -113,4 +121,4 @@ def equivalent_configs(config: RunConfig) -> list[RunConfig]:
     every_epoch = config.but(eval_every=1)
     if config.graph == "paper:38.5":
         return [config, every_epoch, every_epoch.but(disconnected=True)]
-    return [config, every_epoch]
+    return [config] if config.eval_every == 1 else [config, every_epoch]

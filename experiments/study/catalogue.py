@@ -6,7 +6,7 @@ Finding the paper's studies imports nothing from ``experiments/studies/``.
 
 import os
 import warnings
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from importlib import import_module
 from pathlib import Path
@@ -45,13 +45,12 @@ def is_study(script: Script) -> bool:
 
 def from_configurations(configurations: Configurations, *, table: Callable | None = None, **fields: Any) -> Study:
     """Return the study of a script that gives (label, configuration) pairs. Its default table compares methods."""
+
+    def trials(preset: str, seed: int) -> list[Trial]:
+        return [Trial(label, config, "".join(condition)) for label, config, *condition in configurations(preset, seed)]
+
     fields = {"seeds": SEEDS, "figures": ()} | fields
-    trials = partial(_as_trials, configurations)
-    return Study(trials=trials, table=table or resolve_name(DEFAULT_TABLE), is_listed=True, **fields)
-
-
-def _as_trials(configurations: Configurations, preset: str, seed: int) -> list[Trial]:
-    return [Trial(label, config, "".join(condition)) for label, config, *condition in configurations(preset, seed)]
+    return Study(trials=trials, table=table or resolve_name(DEFAULT_TABLE), full_log=True, **fields)
 
 
 def _of_stored_list(name: str) -> Study:
@@ -75,28 +74,22 @@ def study_named(name: str) -> Study:
         if study.name == name:
             return study
         warnings.warn(f"{script.module} is left out: its STUDY needs name={name!r}", stacklevel=1)  # as in a copy
+    if "configurations" not in module:
+        return _of_stored_list(name)
     return from_configurations(
-        module.get("configurations", lambda preset, seed: []),
+        module["configurations"],
         name=name,
-        seeds=module.get("SEEDS", SEEDS) if "configurations" in module else {},
+        seeds=module.get("SEEDS", SEEDS),
         table=module.get("table"),
         figures=() if is_extended else script.figures,
-        in_all="configurations" in module and "APART" not in module,
+        in_all="APART" not in module,
     )
-
-
-def is_extended(study: Study) -> bool:
-    """Return whether a study is the one that ``--details`` adds to a script."""
-    return study.name.endswith(EXTENDED) and study.name not in registry()
-
-
-def has_extended(study: Study) -> bool:
-    return study.name in registry() and bool(registry()[study.name].extended)
 
 
 def with_extended(study: Study) -> list[Study]:
     """Return a study, and the extended study that ``--details`` adds to it, if there is one."""
-    return [study, study_named(study.name + EXTENDED)] if has_extended(study) else [study]
+    has_extended = study.name in registry() and registry()[study.name].extended
+    return [study, study_named(study.name + EXTENDED)] if has_extended else [study]
 
 
 def paper_studies() -> list[Study]:
@@ -108,59 +101,60 @@ def load_log(name: str, folder: Path | str, preset: str | None = None, *, full: 
     """Return the log of a study by its name, as ``Study.load`` does. With ``full``, it has all fields and metrics."""
     # The report reads the runs of the extended studies, and works without their scripts.
     study = _of_stored_list(name) if name.endswith(EXTENDED) and name not in registry() else study_named(name)
-    if full and not study.is_listed:
+    if full and not study.full_log:
         return study.load_log([folder], preset or study.default_preset(folder), full=True)
     return study.load(folder, preset)
 
 
-def _lists_of(study: Study) -> list[str]:
-    """Return the stored lists that show that a study's script was run."""
-    script = registry().get(study.name)
-    return [study.output, *(script.lists if script else ()), *["paper_grid"] * bool(script and script.readme_presets)]
+def _were_run(folder: Path | str) -> dict[tuple[str, str], Study]:
+    """Return (name, preset) -> study for the logs of a folder, and for those that its stored lists call for.
+
+    Versions up to 0.12 wrote no logs, and listed a script's runs under its extended study or under ``paper_grid``.
+    """
+    found = [(name, preset) for name, preset in all_log_files(folder) if name in registry()]
+    for script in registry().values():
+        if script.extended:
+            listed = [*script.lists, *["paper_grid"] * bool(script.readme_presets)]
+            found += [(script.name, preset) for name in listed for preset in lists(folder, name)]
+    studies = {name: study_named(name) for name, _ in found}
+    return {(name, preset): studies[name] for name, preset in found if not studies[name].full_log}
 
 
-def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[Study]:
-    """Return the studies that were run in a folder, the paper's first. Raises ConfigError if it has none.
+def _with_runs(studies: Iterable[Study], folder: Path | str) -> Iterator[Study]:
+    """Yield the studies that have a log in the folder. A stored list that stands for one is not opened yet."""
+    for study in studies:
+        try:
+            if study.full_log or not study.load(folder).empty:
+                yield study
+        except ConfigError as error:
+            if registry()[study.name].registered:
+                raise
+            warnings.warn(f"experiments.{study.name} is left out: {error}", stacklevel=2)  # a user's draft
 
-    A study that only shares the runs of others is not among them.
+
+def folder_logs(folder: Path | str, *, paper_only: bool = False) -> dict[str, tuple[Study, str]]:
+    """Return the name of each table that a folder shows -> the study and the preset of its log, the paper's first.
+
+    Raises ConfigError if it has none.
     """
     try:
         listed, no_lists = names(folder), None
     except NoExperiments as error:
         listed, no_lists = [], error
-    logged = {name for name, _ in all_log_files(folder)}
-    # Planning every study would take many seconds, so our side studies are found by their lists and logs.
-    scripts = [name for name, each in registry().items() if each.extended or not each.registered or name in logged]
-    logs = {}
-    for study in paper_studies() if paper_only else map(study_named, scripts):
-        try:
-            if not study.is_listed and not (log := study.load(folder)).empty:
-                logs[study.name] = study, log
-        except ConfigError as error:
-            if registry()[study.name].registered:
-                raise
-            warnings.warn(f"experiments.{study.name} is left out: {error}", stacklevel=2)  # a user's draft
-    were_run = [name for name, (study, _) in logs.items() if name in logged or set(_lists_of(study)) & set(listed)]
-    covered = {key for name in were_run for key in logs[name][1].key.unique()}
-    for name, preset in all_lists(user_path(folder)) if len(were_run) < len(logs) and not paper_only else ():
-        covered |= {entry["key"] for entry in list_entries(folder, [name], preset)}
-    studies = [
-        study
-        for name, (study, log) in logs.items()
-        if name in were_run or (log.coverage.iloc[0] >= MIN_COVERAGE and not covered.issuperset(log.key.unique()))
-    ]
-    studies += [] if paper_only else map(study_named, listed)
-    studies = studies or [study for study, _ in logs.values()]
+    six, were_run = paper_studies(), {name: study for (name, _), study in _were_run(folder).items()}
+    studies = [were_run[name] for name in registry() if name in were_run and (were_run[name] in six or not paper_only)]
+    if not (studies := list(_with_runs(studies, folder))):
+        # Runs that were trained one by one may still make a table. One that only shares some of them is left out.
+        shared = list(_with_runs(six, folder))
+        lists_of_others = () if paper_only else all_lists(user_path(folder))
+        taken = {entry["key"] for name, preset in lists_of_others for entry in list_entries(folder, [name], preset)}
+        logs = [(study, study.load(folder)) for study in shared]
+        studies = [study for study, log in logs if log["coverage"].iloc[0] >= MIN_COVERAGE and set(log["key"]) - taken]
+        studies = studies or ([] if listed and not paper_only else shared)
+    studies += [] if paper_only else _with_runs(map(study_named, listed), folder)
     if not studies:
         raise no_lists or ConfigError(f"{folder} has no runs of the paper's six experiments; leave out --paper")
-    return list({study.output: study for study in studies}.values())
-
-
-def folder_logs(folder: Path | str, *, paper_only: bool = False) -> list[tuple[Study, pd.DataFrame]]:
-    """Return each of ``recorded_studies`` with each log that is shown of it."""
-    studies = recorded_studies(folder, paper_only=paper_only)
-    logs = [(study, study.load(folder, preset)) for study in studies for preset in study.shown_presets(folder)]
-    return [(study, log) for study, log in logs if not log.empty]
+    return {name: (study, preset) for study in studies for preset, name in study.shown_presets(folder).items()}
 
 
 def refresh_logs(folder: Path | str, new: Iterable[tuple[Study, str]] = ()) -> None:
@@ -175,13 +169,11 @@ def refresh_logs(folder: Path | str, new: Iterable[tuple[Study, str]] = ()) -> N
     with locked(root / ".lock"), warnings.catch_warnings():
         warnings.filterwarnings("ignore", ".* is damaged: ")  # whoever needs that list reports it
         forget()
-        wanted = {(name, preset): study_named(name) for name, preset in all_log_files(root) if name in registry()}
-        for script in (script for script in registry().values() if script.readme_presets):
-            presets = [preset for name in (*script.lists, "paper_grid") for preset in lists(root, name)]
-            wanted |= {(script.name, preset): study_named(script.name) for preset in presets}
-        for (_, preset), study in (wanted | {(study.name, preset): study for study, preset in new}).items():
-            if preset in study.seeds and not study.is_listed:
-                write_log(root, f"{study.name}.{preset}", partial(study.load_log, [root], preset))
+        files, six = all_log_files(root), paper_studies()
+        wanted = {log: study for log, study in _were_run(root).items() if log in files or study in six}
+        for (name, preset), study in (wanted | {(study.name, preset): study for study, preset in new}).items():
+            if preset in study.seeds and not study.full_log:
+                write_log(root, f"{name}.{preset}", partial(study.load_log, [root], preset))
 
 
 def write_log(folder: Path | str, stem: str, load: Callable[[], pd.DataFrame]) -> None:
@@ -196,16 +188,17 @@ def write_log(folder: Path | str, stem: str, load: Callable[[], pd.DataFrame]) -
 def default_folder(studies: Sequence[Study] = (), preset: str | None = None) -> str:
     """Return the folder to read if a command names none.
 
-    That is ``results`` in the working directory, unless only the bundled folder has runs of these studies.
+    That is ``results`` in the working directory, unless only the bundled folder has runs of these studies. For a given
+    preset, it is the bundled folder unless the former has its runs.
     """
 
     def has_runs(folder: Path) -> bool:
         if not studies:
             return any((folder / part).is_dir() for part in ("runs", "experiments", "theory", "bench"))
-        recorded = [each for study in studies for each in study.recorded_presets(folder)]
-        return preset in recorded if preset else bool(recorded)
+        return folder.is_dir() and any(len(study.load(folder, preset)) for study in studies)
 
-    return RESULTS if is_bundled(RESULTS) or has_runs(Path(RESULTS)) or not has_runs(BUNDLED) else str(BUNDLED)
+    is_local = is_bundled(RESULTS) or has_runs(Path(RESULTS)) or not (preset or has_runs(BUNDLED))
+    return RESULTS if is_local else str(BUNDLED)
 
 
 def folder_for(requests: Sequence[str], *, paper: bool = False) -> Path:

@@ -20,9 +20,8 @@ from experiments.study.overrides import PAPER_METHODS, Overrides, flag_of, metho
 def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial]:
     """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
     selected, methods, options = list(trials), overrides.get("methods", ()), method_options(overrides)
-    for name in ("graph", "workers"):
-        if name in overrides and len({trial.config.graph for trial in selected}) > 1:
-            raise ConfigError(f"this experiment compares graphs, so it takes no --{name}; use final_accuracy instead")
+    for name in overrides.keys() - {"methods", "dataset", "model"}:
+        _check_is_shared(name, [trial.config for trial in selected])
     if "dataset" in overrides:
         selected = trials_for_dataset(selected, overrides["dataset"])
     # An option of an added method goes to that method alone, unless it is a coefficient of AL-DSGD.
@@ -39,6 +38,17 @@ def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial
         raise ConfigError("--graph-order has no effect, because none of these runs rotates graphs; leave it out")
     # Two groups become one if they differed only in the model.
     return list({(trial.group, trial.label): trial for trial in selected}.values())
+
+
+def _check_is_shared(name: str, configs: Sequence[RunConfig]) -> None:
+    """Raise ConfigError if the rows differ in a setting, because one value for all would make their labels false."""
+    for compared in ("graph", "workers") if name in ("graph", "workers") else (name,):
+        values = {(options_of(config) | vars(config) | dict(config.options)).get(compared) for config in configs}
+        if len(values - {None, 0 if name in COEFFICIENTS else None}) > 1:
+            raise ConfigError(
+                f"this experiment compares values of {flag_of(compared)}, so its {flag_of(name)} cannot be changed; "
+                "use final_accuracy instead"
+            )
 
 
 def option_defaults(method: str) -> Mapping[str, Any]:
@@ -78,6 +88,8 @@ def select_methods(trials: Sequence[Trial], names: Sequence[str], options: Mappi
 
     added, kept = [], [trial for trial in trials if method_name(trial.config) in names]
     for name in (name for name in names if name not in declared):
+        if not any(trial.baseline for trial in trials):
+            raise ConfigError(f"this table names no baseline for {name}; use experiments.run --methods")
         if name not in PAPER_METHODS and is_variant(RunConfig(method=name)):
             originals = originals_for(trials, options.get("core"))
             added += [as_variant(original, name, options) for original in originals]

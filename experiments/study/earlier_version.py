@@ -1,4 +1,4 @@
-"""Find the runs of the version of a user's module that was trained before the present one."""
+"""Find the runs of the code as it was before an edit, be it of this project or of a user's module."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -46,12 +46,23 @@ def _describe_versions(record: Mapping[str, Any], earlier: Mapping[str, Any]) ->
 
 
 def against_earlier_version(plan: Plan, folder: Path | str) -> Sweep | None:
-    """Return the rows of custom code beside those of its earlier version, or None if the folder has no earlier one."""
+    """Return the rows beside those of their unedited code, or None if there is no edit.
+
+    An edit of custom code is known by the runs that the folder has of its earlier version.
+    """
     store, unedited, notes = RunStore(folder), [], []
     for trial, seeds in plan:
         record = trial.config.record()
         earlier = _earlier_record(record, store) if named_code(record) else record
         notes += (described := _describe_versions(record, earlier))
-        unedited.append((replace(trial, config=RecordedConfig(earlier).but(seed=0)) if described else trial, seeds))
+        unedited.append(
+            (replace(trial, config=RecordedConfig(earlier).but(seed=seeds[0])) if described else trial, seeds)
+        )
+    if not notes:
+        if not any(trial.config.edited_files for trial, _ in plan):
+            return None
+        unedited = [
+            (replace(trial, config=replace(trial.config, edits=(), stored_edits=())), seeds) for trial, seeds in plan
+        ]
     default, points = Point({CODE: "unedited"}, unedited), [Point({CODE: "edited"}, plan)]
-    return Sweep(default, points, note=" ".join(dict.fromkeys(notes))) if notes else None
+    return Sweep(default, points, note=" ".join(dict.fromkeys(notes)))

@@ -1,6 +1,7 @@
 """Make the log of a study from the store of runs: from the runs that it plans, or from those that a folder lists."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from functools import cache
 from pathlib import Path
 from statistics import fmean
@@ -45,29 +46,33 @@ def planned_log(
         full: As in ``make_log``, like ``constants``.
         apart: The keys of the runs that may not be pooled with the others.
     """
-    wanted = [(row, seed) for row, (_, seeds) in enumerate(plan) for seed in sorted({*seeds, *further_seeds})]
-    configs = [plan[row][0].config.but(seed=seed) for row, seed in wanted]
-    runs = find_runs(configs, folders)
-    check_same_data(filter(None, runs), _OTHER_DATA)
-    keys = {run.key for run in runs if run}
+    wanted: dict[tuple[Any, ...], Trial] = {}
+    for trial, seeds in plan:
+        for seed in sorted({*seeds, *further_seeds}):
+            if seed == trial.config.seed or (trial.group, trial.label, seed) not in wanted:
+                wanted[trial.group, trial.label, seed] = replace(trial, config=trial.config.but(seed=seed))
+    runs = dict(zip(wanted, find_runs([trial.config for trial in wanted.values()], folders), strict=True))
+    check_same_data(filter(None, runs.values()), _OTHER_DATA)
+    keys = {run.key for run in runs.values() if run}
     own = RunStore(folders[0]).found(keys).keys() if folders[1:] else keys
     retrained = RunStore(Path(folders[0], "retrained")).found(keys)
 
-    recorded: list[list[Run]] = [[] for _ in plan]
-    is_missing = {}
-    for (row, seed), config, run in zip(wanted, configs, runs, strict=True):
-        recorded[row] += [run] if run else []
-        if seed in plan[row][1]:
-            is_missing[keys_of(config)[0]] = run is None
+    rows: dict[tuple[Any, ...], tuple[Trial, list[Run]]] = {}
+    for place, run in runs.items():
+        rows.setdefault(place[:2], (wanted[place], []))[1].extend([run] if run else [])
     entries: list[Entry] = []
-    for trial, columns, row_runs in _shown_rows([trial for trial, _ in plan], recorded):
+    for trial, columns, row_runs in _shown_rows(rows.values()):
         for run in row_runs:
             marks: dict[str, Any] = {"borrowed": run.key not in own, "apart": run.key in apart}
             marks |= {"label": trial.label} if full else {}
             entries.append((columns | marks | _at_last_epoch(trial, run, retrained.get(run.key)), run))
+    planned = [(trial.group, trial.label, seed) for trial, seeds in plan for seed in seeds]
+    is_missing = {keys_of(wanted[place].config)[0]: runs[place] is None for place in planned}
     counts = {"planned_runs": len(is_missing), "missing_runs": sum(is_missing.values())}
-    counts["coverage"] = 100 * sum(map(bool, recorded)) // max(1, len(plan))
-    return _from_folders(make_log(entries, full=full, **counts | constants), folders)
+    counts["coverage"] = 100 * sum(bool(row_runs) for _, row_runs in rows.values()) // max(1, len(rows))
+    log = make_log(entries, full=full, **counts | constants)
+    log.attrs["folders"] = tuple(map(user_path, folders))
+    return log
 
 
 def listed_log(folder: Path | str, name: str, **constants: Any) -> pd.DataFrame:
@@ -86,23 +91,16 @@ def listed_log(folder: Path | str, name: str, **constants: Any) -> pd.DataFrame:
         by_label.setdefault(entry["label"], []).append((columns | {"seed": entry["seed"]}, runs.get(entry["key"])))
     entries = [entry for seeds in by_label.values() for entry in seeds]
     shared = {"study": listing["experiment"], "preset": listing["preset"], "planned_runs": len(entries)}
-    return _from_folders(make_log(entries, full=True, **shared | constants), [folder])
+    return make_log(entries, full=True, **shared | constants)
 
 
-def _from_folders(log: pd.DataFrame, folders: Iterable[Path | str]) -> pd.DataFrame:
-    log.attrs["folders"] = tuple(map(user_path, folders))
-    return log
-
-
-def _shown_rows(
-    trials: Sequence[Trial], recorded: Sequence[list[Run]]
-) -> Iterator[tuple[Trial, dict[str, Any], list[Run]]]:
+def _shown_rows(all_rows: Iterable[tuple[Trial, list[Run]]]) -> Iterator[tuple[Trial, dict[str, Any], list[Run]]]:
     """Yield each trial with its columns and its runs, block by block.
 
     Blocks share runs, so an incomplete block is left out if it only repeats runs of the blocks before it.
     """
     blocks: dict[tuple[str, ...], list[tuple[Trial, list[Run]]]] = {}
-    for trial, runs in zip(trials, recorded, strict=True):
+    for trial, runs in all_rows:
         blocks.setdefault(trial.group, []).append((trial, runs))
     shown: set[str] = set()
     for rows in blocks.values():

@@ -11,12 +11,12 @@ from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.tables.words import shareable
 from experiments.shared.trials import Plan, Trial
-from experiments.study.catalogue import default_folder, study_named
+from experiments.study.catalogue import study_named
 from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.overrides import Overrides, as_flags, describe
-from experiments.study.stored_trials import RecordedConfig, store_plan, store_sweep
+from experiments.study.stored_trials import RecordedConfig
 from experiments.study.sweep import make_sweep
 
 
@@ -67,12 +67,11 @@ def _trials(study: Study, fields: Mapping[str, Any], changes: Record, records: S
 
 
 def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[str, Any]:
-    """Return the fields that today's version would have stored. Raises ConfigError if the script no longer exists."""
+    """Return the fields of a ``ChangedExperiment``. Raises ConfigError if the script no longer exists."""
     if not (study := study_named(fields["script"])).seeds:
         raise ConfigError(f"there is no script {plain(fields['script'])}")
     preset = fields["preset"]
     seeds = fields["seeds"] or study.seeds[preset]
-    folders: list[Path | str] = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
     records = [run.config for run in RunStore(folder).runs()]
 
     def load(changes: Record, records: Sequence[Record]) -> Plan:
@@ -93,6 +92,6 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
         "changes": as_flags(shareable(overrides) | ({"link": fields["link"]} if fields["link"] else {})),
         "change_note": describe(overrides),
         "seeds": seeds,
-        "points": [store_plan(changed)],
-        "comparisons": [store_sweep(sweep) for sweep in sweeps if len(sweep.log(folders))][:1],
+        "points": [changed],
+        "comparisons": sweeps,
     }

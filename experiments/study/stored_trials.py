@@ -8,7 +8,6 @@ from aldsgd.support.as_python import tuples
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.record import COMMON_OPTIONS
 from experiments.shared.trials import Plan, Trial
-from experiments.study.sweep import Sweep
 
 
 class RecordedConfig(RunConfig):
@@ -43,27 +42,18 @@ class RecordedConfig(RunConfig):
 
 
 def store_plan(plan: Plan) -> list[dict[str, Any]]:
+    fields = ("label", "comparison", "baseline")
     return [
-        {"label": trial.label, "comparison": trial.comparison, "baseline": trial.baseline, "run": trial.config.record()}
-        for trial, _ in plan
+        {name: getattr(trial, name) for name in fields} | {"run": trial.config.record(), "seeds": seeds}
+        for trial, seeds in plan
     ]
 
 
 def read_plan(stored: Sequence[Mapping[str, Any]], seeds: Sequence[int]) -> Plan:
-    return [
-        (
-            Trial(str(row["label"]), RecordedConfig(row["run"]).but(seed=0), str(row["comparison"]), row["baseline"]),
-            seeds,
-        )
-        for row in stored
-    ]
-
-
-def store_sweep(sweep: Sweep) -> dict[str, Any]:
-    """Return what a sweep adds to the plans of its points."""
-    return {
-        "default": store_plan(sweep.default.plan),
-        "default_values": sweep.default.values,
-        "values": [point.values for point in sweep.points],
-        "reference": sweep.reference,
-    }
+    """Return the rows of ``store_plan``. Up to version 0.12, all had the same ``seeds``."""
+    plan = []
+    for row in stored:
+        own = [*map(int, row.get("seeds", seeds))]
+        config = RecordedConfig(row["run"]).but(seed=own[0])
+        plan.append((Trial(str(row["label"]), config, str(row["comparison"]), row["baseline"]), own))
+    return plan

@@ -2,17 +2,17 @@
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
+
+import pandas as pd
 
 from aldsgd.tables.setting import block_names, listed
 from aldsgd.tables.words import symbol, without_folder
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.shared.trials import Plan, Trial
+from experiments.shared.trials import Plan, Trial, runs_of
 from experiments.study.changing import options_of
+from experiments.study.log import planned_log
 from experiments.study.lookup import find_runs
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 #: The name under which an edit of the source code appears among the settings.
 CODE = "code"
@@ -61,7 +61,11 @@ class Sweep(NamedTuple):
             for values, plan in (self.default, *self.points)
         ]
 
-    def log(self, folders: Sequence[Path | str], further_seeds: Sequence[int] = (), **constants: Any) -> "pd.DataFrame":
+    @property
+    def is_of_code(self) -> bool:
+        return list(self.default.values) == [CODE]
+
+    def log(self, folders: Sequence[Path | str], further_seeds: Sequence[int] = (), **constants: Any) -> pd.DataFrame:
         """Return the full log of the compared rows. It is empty unless a changed run has its default run.
 
         A ``method`` is a row of the study at one point. ``baseline`` names its baseline at that point, and ``default``
@@ -69,10 +73,6 @@ class Sweep(NamedTuple):
         ``values`` are those of the ``point``, whose number is 0 for the default. Rows that are only baselines are
         ``hidden``. The other arguments are those of ``planned_log``.
         """
-        import pandas as pd  # training needs none
-
-        from experiments.study.log import planned_log
-
         points = self.compared()
         logs = [planned_log(point.plan, folders, further_seeds, full=True, **constants) for point in points]
         if logs[0].empty:
@@ -109,22 +109,18 @@ class Sweep(NamedTuple):
         order = {name: index for index, name in enumerate(at_default["series"].unique())}
         log = log.iloc[log["series"].map(order).to_numpy().argsort(kind="stable")]
 
-        planned = {config.key: config for point in points for config in planned_runs(point.plan)}
+        planned = {run.config.key: run.config for point in points for run in runs_of(point.plan)}
         missing = sum(run is None for run in find_runs([*planned.values()], folders))
         return log.assign(planned_runs=len(planned), missing_runs=missing, **self._words())
 
     def _words(self) -> dict[str, str]:
         """Return the columns from which the table and the figure take their title and their caption."""
         names = list(self.default.values)
-        if names == [CODE]:
+        if self.is_of_code:
             return {"title": "Effect of the edit", "reference": "unedited", "note": self.note}
         subject = values_text(self.points[0].values) if len(self.points) == 1 else listed(map(symbol, names))
         note = f"The {self.reference} is {values_text(self.default.values)}."
         return {"title": f"Effect of {subject}", "reference": self.reference, "note": note}
-
-
-def planned_runs(plan: Plan) -> list[RunConfig]:
-    return [trial.config.but(seed=seed) for trial, seeds in plan for seed in seeds]
 
 
 def _varying(plan: Plan) -> list[str]:
@@ -140,15 +136,16 @@ def _place(trial: Trial, varying: Sequence[str], label: str | None) -> tuple[Any
 def _changed_trials(default: Plan, changed: Plan) -> list[tuple[Trial, Trial]]:
     """Return each row that has other runs than at the default, after that row of the default."""
     varying = _varying(default)
-    before = {_place(trial, varying, trial.label): trial for trial, _ in default}
-    pairs = [(before.get(_place(trial, varying, trial.label), trial), trial) for trial, _ in changed]
+    before = {(trial.config.seed, _place(trial, varying, trial.label)): trial for trial, _ in default}
+    pairs = [
+        (before.get((trial.config.seed, _place(trial, varying, trial.label)), trial), trial) for trial, _ in changed
+    ]
     return [(one, other) for one, other in pairs if one.config.key != other.config.key]
 
 
 def _settings_of(config: RunConfig) -> dict[str, Any]:
     settings = {name: getattr(config, name) for name in NAMES} | options_of(config) | dict(config.options)
-    settings |= config.paths_as_names() | {CODE: "edited" if config.record().get("edits") else "unedited"}
-    return {name: value for name, value in settings.items() if name not in _DERIVED}
+    return {name: value for name, value in (settings | config.paths_as_names()).items() if name not in _DERIVED}
 
 
 def make_sweep(

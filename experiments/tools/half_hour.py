@@ -43,7 +43,7 @@ def steps(folder: Path, data: str | None, pretend: bool) -> dict[str, list[str]]
     chosen = ["-k", "gpu and dpsgd"] if pretend else ["-k", "gpu", "--every-variant"]
     chosen += ["-n", "4"] if find_spec("xdist") and not pretend else []
     grid = ["experiments.paper_grid", "--device", "cuda", "--results", str(folder), "--quiet"]
-    grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--dataset", "cifar10"]
+    grid += ["--preset", "smoke", "--only", "main_result", "--seeds", "0"] if pretend else ["--dataset", "cifar10"]
     return {
         "tests": ["pytest", "-q", *TESTS, *chosen],
         "bench": ["experiments.tools.bench", "--gpu", *(SMALL if pretend else CASE + PATHS), "--results", str(folder)],

@@ -12,7 +12,7 @@ import jinja2
 from markdown_it import MarkdownIt
 from markupsafe import Markup
 
-from aldsgd.records.listings import MissingRuns, NoExperiments
+from aldsgd.records.listings import MissingRuns, NoExperiments, lists
 from aldsgd.records.log_files import is_bundled, log_files
 from aldsgd.support.errors import amount
 from aldsgd.support.forked import run_all
@@ -81,13 +81,14 @@ def _study_sections(writer: Writer, shown: set[str]) -> list[Section]:
     A script without a log of its own was not run as declared, if other sections have already ``shown`` all its runs.
     """
     try:
-        logs = folder_logs(writer.results, paper_only=writer.with_answers)
+        presets = folder_logs(writer.results, paper_only=writer.with_answers).values()
     except NoExperiments:
         return []
     logs = [
         (study, log)
-        for study, log in logs
-        if study.is_listed or log_files(writer.results, study.name) or not shown.issuperset(log["key"])
+        for study, preset in presets
+        if len(log := study.load(writer.results, preset))
+        and (lists(writer.results, study.output) or log_files(writer.results, study.name) or set(log["key"]) - shown)
     ]
     by_study = [(study, [log for _, log in own]) for study, own in groupby(logs, itemgetter(0))]
     # The six experiments show all runs of the grid.

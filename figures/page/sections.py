@@ -14,7 +14,7 @@ from aldsgd.plots import style
 from aldsgd.plots.sheets import restyled
 from aldsgd.plots.widths import COLUMN_WIDTH
 from aldsgd.records.labels import describe_field
-from aldsgd.support.commands import call, find
+from aldsgd.support.commands import EXTENDED, call, find
 from aldsgd.support.errors import ConfigError, plain
 from aldsgd.support.outputs import write_output
 from aldsgd.support.paths import PATH_PREFIXES
@@ -28,7 +28,7 @@ from experiments.report.comparison import worker_table
 from experiments.report.effect import effect_name, effect_table
 from experiments.report.missing import warn_of_missing_runs
 from experiments.report.paper.full_size_curves import curves_table, describe_missing_curves
-from experiments.study.catalogue import is_extended, is_study, load_log, study_named
+from experiments.study.catalogue import is_study, load_log, study_named
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from figures import effect
@@ -173,7 +173,7 @@ class Writer:
         preset = log["preset"].iloc[0]
         name = f"{study.output}.{preset}"
         folder = "results" if self.with_answers else _shareable(self.results)  # commands find the bundled runs alone
-        if study.is_listed:
+        if preset not in study.seeds:
             command = call("tables", "--table", name, results=folder)
         else:
             command = call(study.name, "--preset", preset, "--show", results=folder)
@@ -184,10 +184,10 @@ class Writer:
     def study_section(self, study: Study, logs: Sequence[pd.DataFrame]) -> Section:
         """Return the section of a study, with a part for each of its logs. Only our own runs get our answers."""
         parts = [self._study_part(study, log) for log in logs]
-        if study.is_listed or study.name not in QUESTIONS:
+        if study.name not in QUESTIONS:
             script = find(study.name)
             about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
-            return Section(about + " (extended study)" * is_extended(study), parts)
+            return Section(about + " (extended study)" * study.name.endswith(EXTENDED), parts)
         question = QUESTIONS[study.name]
         parts[0] = replace(parts[0], phone_png=self._draw_for_phones(study, logs[0], parts[0].name))
         if not self.with_answers:
@@ -208,7 +208,7 @@ class Writer:
         try:
             if not (script := find(experiment.script)):
                 raise ConfigError(f"there is no script {plain(experiment.script)}")
-            points, sweeps = experiment.load(self.results), experiment.sweeps(self.results)
+            points, sweeps = experiment.load(self.results), experiment.compare(self.results)
             if all(log.empty for log in points):
                 raise ConfigError("none of its runs is in the folder")
         except ConfigError as error:
@@ -219,12 +219,12 @@ class Writer:
         arguments = _with_placeholders(experiment.arguments())
         command = call(script.name, *arguments, *["--show"] * bool(study), results=folder)
         parts = []
-        for log in sweeps:
+        for _, log in sweeps:
             name = effect_name(experiment.name, log)
             figures = style.draw(effect.plot, log, self.out / name, self.width)
             parts.append(self._log_part(name, log, effect_table(log), command, figures))
         # A sweep's table has only the rows that it affects, so its first value gets the study's table too.
-        if study and not study.is_listed and len(log := points[0]):
+        if study and len(log := points[0]):
             figures = save_figures(study, log, self.out / experiment.name, self.width) if len(points) == 1 else []
             command = call(script.name, *_first_values(arguments), "--show", results=folder)
             parts.append(self._log_part(experiment.name, log, study.table(log), command, figures))

@@ -188,7 +188,7 @@ def test_files_that_were_brought_by_hand_need_no_network(server, fashion, tmp_pa
         (run_study, main_result, "--list"),
         (run_study, main_result, "--show"),
         (run_study, main_result, ""),
-        (call, paper_grid, "--list --stages 1"),
+        (call, paper_grid, "--list --only main_result"),
         (call, all_experiments, "--list --only paper_convergence"),
     ],
 )

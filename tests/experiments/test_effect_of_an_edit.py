@@ -63,7 +63,7 @@ def test_the_edited_code_is_paired_with_the_unedited_runs_and_only_its_runs_are_
         edited["mean minus unedited, mean"] == pytest.approx(-unedited["gain, mean, mean"])
         and unedited["gain, mean, mean"]
     )
-    (sweep,) = (sweep for each in changed_experiments(Path("mine")) for sweep in each.sweeps(Path("mine")))
+    (sweep,) = (sweep for each in changed_experiments(Path("mine")) for _, sweep in each.compare(Path("mine")))
     assert (
         set(sweep["setting"]) == {"code = edited", "code = unedited"}
         and sweep["series"][~sweep["hidden"]].nunique() == 2
@@ -90,8 +90,9 @@ def test_a_side_study_keeps_the_list_of_the_unedited_code(remove_leaders):
     listed = read_experiment("mine", "quickstart")
     remove_leaders()
     assert run_study(quickstart, *options).code == 0 and read_experiment("mine", "quickstart") == listed
-    pairs = zip(listed["runs"], read_experiment("mine", "quickstart_edited")["runs"], strict=True)
-    assert all((old["key"] != new["key"]) == old["label"].startswith("AL-DSGD") for old, new in pairs)
+    (experiment,) = changed_experiments(Path("mine"))
+    pairs = zip(listed["runs"], experiment.points[0], strict=True)
+    assert all((old["key"] != new.config.key) == old["label"].startswith("AL-DSGD") for old, (new, _) in pairs)
     assert len(effect_table("*_edit")) == 2 * 3
 
 

@@ -20,7 +20,7 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.tables.headings import shown_label
 from baselines.discovery import VARIANTS
-from experiments.all import labelled, plan_studies
+from experiments.cli.run_lists import distinct
 from experiments.report.study_table import learning_rate, study_runs
 from experiments.report.tables.searches import chosen
 from experiments.running.configuration import RunConfig
@@ -44,7 +44,7 @@ from experiments.study.log import listed_log
 from figures import all as figures
 from tests.helpers.calling import state_of_checkout
 from tests.helpers.recorded_tables import network_row, record
-from tests.helpers.studies import script_modules
+from tests.helpers.studies import requests_of_all, run_list, script_modules
 
 pytestmark = [
     pytest.mark.long,
@@ -55,12 +55,12 @@ pytestmark = [
 
 ROOT = Path(__file__).parents[2]
 STUDIES = [study for name in script_modules() for study in with_extended(study_named(name))]
-EXPERIMENTS = tuple(study.name for study in STUDIES if study.is_listed and study.in_all)
+EXPERIMENTS = tuple(study.name for study in STUDIES if study.full_log and study.in_all)
 
 
 def plan(names, options):
-    run_lists, _ = plan_studies([*map(study_named, names)], options, "results")
-    return {run_list.name: list(run_list.runs) for run_list in run_lists}
+    requests, _ = requests_of_all([*map(study_named, names)], options.preset, options.seeds)
+    return {each.study.name: run_list(each.study, each.preset, seeds=each.seeds).runs for each in requests}
 
 
 def script_of(name):
@@ -79,13 +79,10 @@ def smoke(tmp_path_factory):
         warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
         warnings.filterwarnings("ignore", "no model (arrived|was exchanged)")
         patch.setattr(provenance, "_state_of_loaded_code", state_of_checkout)
-        for _, _, config in labelled(entries):
+        for _, _, config in distinct(run for runs in entries.values() for run in runs):
             train_run(store, config, execution)
-    for name, runs in entries.items():
-        conditions = {trial.label: trial.comparison for trial in study_named(name).trials_of_seed("smoke", 0)}
-        conditions = {label: condition for label, condition in conditions.items() if condition}
-        listed = [(label, seed, config.record()) for label, seed, config in runs]
-        write_experiment(root, name, "smoke", listed, conditions)
+    for name in entries:
+        run_list(study_named(name), "smoke", seeds=[0]).write(str(root))
     return root
 
 

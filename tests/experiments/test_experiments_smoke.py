@@ -7,7 +7,6 @@ import subprocess
 import sys
 import threading
 import time
-from argparse import Namespace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -37,6 +36,7 @@ from experiments.shared.scales import EVERY
 from experiments.studies.common.conditions import spread_rates
 from experiments.study.catalogue import study_named, with_extended
 from tests.helpers import warm
+from tests.helpers.studies import requests_of_all
 
 pytestmark = pytest.mark.long
 
@@ -50,9 +50,9 @@ def execution(root: Path) -> Execution:
 
 def plan(preset="smoke", seeds=None):
     """Return the runs of each study that ``experiments.all`` trains and that has a stored list."""
-    studies = [study for study in runner.select_studies() if study.is_listed]
-    run_lists, _ = runner.plan_studies(studies, Namespace(preset=preset, seeds=seeds, link=None), "none")
-    return {run_list.name.removesuffix("_extended"): run_list.runs for run_list in run_lists}
+    studies = [study for study in runner.select_studies() if study.full_log]
+    requests, _ = requests_of_all(studies, preset, seeds)
+    return {request.study.name.removesuffix("_extended"): request.labelled_runs for request in requests}
 
 
 def test_one_script_as_a_command(tmp_path):
@@ -156,8 +156,7 @@ def test_experiments_share_runs_and_labels_are_the_methods():
 def test_the_paper_preset_is_the_papers_setting():
     for name in ("convergence", "sparsity", "ablation", "baseline_audit", "non_iid", "heterogeneous"):
         for label, config in (
-            (run.trial.label, run.config)
-            for run in with_extended(study_named(name))[-1].planned_runs("paper", seeds=[3])
+            (run.label, run.config) for run in with_extended(study_named(name))[-1].planned_runs("paper", seeds=[3])
         ):
             assert (config.dataset, config.model, config.epochs) == ("cifar10", "resnet50_narrow", 200), label
             assert config.lr_drops == ((100, 0.1), (150, 0.1)) and config.batch == 16 and config.weight_decay == 5e-4

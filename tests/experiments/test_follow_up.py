@@ -83,7 +83,7 @@ def test_a_variant_stands_beside_al_dsgd_and_its_baseline_in_each_script(script,
 def test_a_variant_is_compared_with_another_number_of_workers(script, options, graph):
     words = ["--preset", "smoke", "--workers", "16", "--methods", VARIANT, *options]
     request = read_request(script.STUDY, make_parser(script.STUDY, "", words).parse_args(words))
-    configs = [config for *_, config in request.run_lists[0].runs]
+    configs = [config for *_, config in request.runs]
     assert {config.workers for config in configs} == {16} and {VARIANT, "aldsgd"} < {each.method for each in configs}
     assert {config.graph for config in configs if config.method == VARIANT} == {graph}
 

@@ -16,7 +16,7 @@ from experiments.study.catalogue import load_log
 from figures.catalogue import draw_study
 from figures.report import full_size_curves, group_size
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import recorded_table, run_study
 
 ROOT = Path(__file__).parents[2]
 KEYS = {1: "2c3a581f7e86", 2: "6b4c5cdb07b3", 3: "1518570c26f4", 4: "953571d9008c", 5: "2ab7b2a6733d"}
@@ -192,7 +192,7 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
     assert methods == ["authors' D-PSGD", "AL-DSGD on authors' D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
     assert "\N{EN DASH}" not in out and "\nNotes: " in out
     assert "can be trained" not in out
-    caption = script.STUDY.recorded_table(all_eight, "paper").caption
+    caption = recorded_table(script.STUDY, all_eight, "paper").caption
     assert "can be trained" not in caption
     assert out.splitlines()[-2].startswith("Not recorded yet")
     text = " ".join(out.split())

@@ -79,7 +79,9 @@ def test_the_plain_name_stays_with_mid_until_every_row_has_a_full_size_run(count
     for preset, count in counts.items():
         record(tmp_path, preset, count=count)
     assert convergence.STUDY.default_preset(tmp_path) == default
-    assert convergence.STUDY.output_names(tmp_path) == [f"paper_convergence{suffix}" for suffix in suffixes]
+    assert [*convergence.STUDY.shown_presets(tmp_path).values()] == [
+        f"paper_convergence{suffix}" for suffix in suffixes
+    ]
 
 
 def test_the_papers_tables_have_both_presets(both, capsys):

@@ -15,12 +15,11 @@ from aldsgd.records.log_files import BUNDLED, all_log_files
 from aldsgd.records.store import RunStore
 from aldsgd.tables.run_log import to_csv
 from experiments import convergence, main_result, sparsity
-from experiments.cli.run_lists import plan_command
 from experiments.study.catalogue import folder_logs, load_log, paper_studies, refresh_logs, study_named
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import recorded_table, run_list, run_study
 
 SIX = paper_studies()
 
@@ -33,7 +32,7 @@ def here(tmp_path, monkeypatch):
 
 def record(study, seeds, preset="smoke", folder="mine"):
     """Store made-up runs and their list, as training would. Returns their keys."""
-    (planned,) = plan_command([study], preset, folder, seeds=seeds)
+    planned = run_list(study, preset, seeds=seeds)
     for *_, config in planned.runs:
         if RunStore(folder).find(config.key) is None:
             write_run(Path(folder), config, [0.5 + config.seed / 100] * config.workers)
@@ -72,7 +71,9 @@ def test_a_folder_gets_the_logs_of_the_scripts_that_were_run_there():
     assert run_study(convergence, "--preset", "smoke", "--show", "--results", "mine").code == 0
     assert [path.name for path in Path("mine").glob("*.csv")] == ["convergence.smoke.csv"]
     assert set(read_results("mine", "convergence").key) == keys
-    assert [study.name for study, _ in folder_logs("mine")] == ["convergence"]  # communication has the same runs
+    assert [study.name for study, _ in folder_logs("mine").values()] == [
+        "convergence"
+    ]  # communication has the same runs
     keys |= record(convergence.STUDY, [7])
     assert call(pack, "--results", "mine").code == 0
     log = read_log("mine/convergence.smoke.csv")
@@ -104,7 +105,7 @@ def test_jobs_that_end_together_leave_a_log_of_all_their_runs():
 
 def test_a_read_only_folder_and_ours_get_their_logs_in_memory(monkeypatch):
     record(main_result.STUDY, [0])
-    for name, value in (("study.catalogue.permitted", False), ("cli.showing.is_bundled", True)):
+    for name, value in (("study.catalogue.permitted", False), ("cli.study_command.is_bundled", True)):
         with monkeypatch.context() as patch:
             patch.setattr(f"experiments.{name}", lambda *_, value=value: value)
             ended = run_study(main_result, "--preset", "smoke", "--show", "--results", "mine")
@@ -114,8 +115,9 @@ def test_a_read_only_folder_and_ours_get_their_logs_in_memory(monkeypatch):
 def test_a_folder_with_only_a_log_gives_its_table():
     Path("sent").mkdir()
     shutil.copy(BUNDLED / "main_result.paper.csv", "sent")
-    ((study, log),) = folder_logs("sent")
-    pd.testing.assert_frame_equal(study.table(log).rows.map(str), study.recorded_table(BUNDLED, "paper").rows.map(str))
+    ((study, preset),) = folder_logs("sent").values()
+    log = study.load("sent", preset)
+    pd.testing.assert_frame_equal(study.table(log).rows.map(str), recorded_table(study, BUNDLED, "paper").rows.map(str))
     with pytest.raises(MissingRuns, match="read that file with pandas"):
         read_results("sent", "main_result")
 

@@ -16,7 +16,7 @@ from experiments.shared.setups.paper import islands
 from figures import all as all_figures
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pages import snippets_of
-from tests.helpers.studies import run_study
+from tests.helpers.studies import recorded_table, run_study
 
 ROOT = Path(__file__).parents[2]
 KEYS = {"baseline": "808db88a413f", "al_dsgd": "b989406a4139", "control": "0188a46d9320"}
@@ -211,10 +211,10 @@ def test_the_replication_agrees_with_scipy_and_holm(tmp_path, t_values, expected
     ]
     for run in runs[:-1]:
         write_run(tmp_path, *run)
-    assert set(replication.STUDY.recorded_table(tmp_path).rows["replicates"][1:]) == {"no verdict"}
+    assert set(recorded_table(replication.STUDY, tmp_path).rows["replicates"][1:]) == {"no verdict"}
 
     write_run(tmp_path, *runs[-1])
-    rows = replication.STUDY.recorded_table(tmp_path).rows[1:]
+    rows = recorded_table(replication.STUDY, tmp_path).rows[1:]
     p = np.array([stats.ttest_rel(accuracies, worst[0]).pvalue for accuracies in worst[1:]])
     corrected = np.empty(3)
     corrected[np.argsort(p)] = np.minimum(1, np.maximum.accumulate(np.sort(p) * [3, 2, 1]))

@@ -14,7 +14,7 @@ from experiments.study.catalogue import paper_studies
 from experiments.study.sweep import make_sweep
 from figures.all import main as figures_main
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import recorded_table, run_study
 
 
 def record_first(study, folder, count, **selection):
@@ -28,7 +28,7 @@ def record_first(study, folder, count, **selection):
 @pytest.mark.parametrize("study", paper_studies(), ids=lambda study: study.name)
 def test_every_format_of_a_table_counts_the_missing_runs(study, tmp_path):
     planned = record_first(study, tmp_path, 3)
-    table = study.recorded_table(tmp_path, "smoke")
+    table = recorded_table(study, tmp_path, "smoke")
     for layout, width in (("markdown", 7), ("csv", 7), ("latex", 7), ("latex", 3.15)):
         text = join_tables({study.output: table}, layout, width)
         assert f"{planned - 3} of {planned} planned runs are missing" in " ".join(text.split())
@@ -38,10 +38,10 @@ def test_a_complete_table_and_a_table_that_lacks_only_one_seed(tmp_path):
     planned = record_first(sparsity.STUDY, tmp_path / "one less", -1)
     assert (
         f"1 of {planned} planned runs is missing"
-        in sparsity.STUDY.recorded_table(tmp_path / "one less", "smoke").caption
+        in recorded_table(sparsity.STUDY, tmp_path / "one less", "smoke").caption
     )
     record_first(sparsity.STUDY, tmp_path / "all", planned)
-    assert "missing" not in sparsity.STUDY.recorded_table(tmp_path / "all", "smoke").caption
+    assert "missing" not in recorded_table(sparsity.STUDY, tmp_path / "all", "smoke").caption
 
 
 def test_the_command_says_how_to_complete_a_table(tmp_path, capsys):

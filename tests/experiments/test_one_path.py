@@ -15,14 +15,13 @@ from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, convergence, main_result, paper_grid, sparsity
 from experiments import all as all_command
-from experiments.cli.run_lists import plan_command
 from experiments.settings import MID
-from experiments.study.catalogue import load_log, paper_studies, recorded_studies, study_named
+from experiments.study.catalogue import folder_logs, load_log, paper_studies, study_named
 from experiments.study.changing import with_epochs
 from figures import all as all_figures
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import grid, run_list, run_study
 
 ROOT = Path(__file__).parents[2]
 RESULTS = ROOT / "results"
@@ -30,6 +29,7 @@ SIX = paper_studies()
 SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--results", "mine")
 OWN_METHOD = """
 from aldsgd import DPSGD
+from tests.helpers.studies import grid, run_list
 
 class Damped(DPSGD):
     def __init__(self, graphs, cautious: bool = False):
@@ -52,7 +52,7 @@ def test_the_studies_declare_the_runs_of_the_stored_lists():
         for preset in lists(results, name) if study.seeds else ():
             entries = read_experiment(results, f"{name}.{preset}")["runs"]
             stored = {(entry["label"], entry["seed"], entry["key"], entry["condition"]) for entry in entries}
-            (plan,) = plan_command([study], preset, str(results))
+            plan = run_list(study, preset)
             assert {(label, seed, c.key, plan.conditions.get(label)) for label, seed, c in plan.runs} == stored, name
     assert undeclared == {"paper_grid", "referee", "alone"}  # the last two are only records
 
@@ -73,7 +73,7 @@ def test_all_plans_the_six_tables_first():
 
 @pytest.mark.long
 def test_the_runs_of_the_grid_give_the_six_tables_and_figures(capsys):
-    keys = [config.key for _, _, config in paper_grid.grid("mid")]
+    keys = [config.key for _, _, config in grid("mid")]
     for run in RunStore(ROOT / "results").found(keys).values():
         run.lay_out(Path("mine/runs"))
     assert call(paper_grid, "--preset", "mid", "--results", "mine").code == 0
@@ -88,7 +88,7 @@ def test_a_few_shared_runs_do_not_make_a_study_recorded():
     for trial in list(main_result.trials("paper"))[:3]:
         write_run(Path("mine"), trial.config, [0.5] * 8)
     assert not load_log("sparsity", "mine").empty
-    assert recorded_studies("mine") == [main_result.STUDY]
+    assert list(folder_logs("mine")) == ["main_result"]
 
 
 def test_a_scripts_name_gives_its_own_table():
@@ -141,7 +141,7 @@ def test_a_study_of_configurations_lists_its_runs_and_writes_its_files(monkeypat
         runpy.run_path(str(ROOT / "experiments/studies/robustness/degree_effect.py"), run_name="__main__")
     counts = [line for line in capsys.readouterr().out.splitlines() if line.endswith("missing.")]
     assert counts == ["Preset smoke: 8 runs, 8 missing.", "Preset smoke: 8 runs, 0 missing."]
-    assert {"degree_effect.pdf", "degree_effect.tex"} <= set(os.listdir("out"))
+    assert {"degree_effect.smoke.seeds_0.pdf", "degree_effect.smoke.seeds_0.tex"} <= set(os.listdir("out"))
 
 
 @pytest.mark.long

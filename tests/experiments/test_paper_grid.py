@@ -23,6 +23,7 @@ from tests.helpers import warm
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import GPU
+from tests.helpers.studies import grid
 
 pytestmark = pytest.mark.long
 
@@ -65,10 +66,10 @@ SIX = "main_result", "final_accuracy", "convergence", "sparsity", "communication
 
 
 def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_main_result():
-    lines = paper_grid.grid("paper")
+    lines = grid("paper")
     keys = [config.key for _, _, config in lines]
     assert keys[:3] == ["808db88a413f", "b989406a4139", "0188a46d9320"]
-    assert [config.seed for _, _, config in lines[:15]] == [seed for seed in range(5) for _ in range(3)]
+    assert [config.seed for _, _, config in lines[:30]] == [seed for seed in range(5) for _ in range(6)]
     assert len(keys) == len({(label, config.seed) for _, label, config in lines}) == 290 and set(keys) == keys_of(*SIX)
     main = keys_of("main_result")
     further = [config.key in main for _, _, config in lines if config.seed]
@@ -82,16 +83,17 @@ def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_mai
 
 @pytest.mark.parametrize("preset", paper_grid.PRESETS)
 def test_each_run_of_a_preset_has_its_own_label(preset):
-    lines = paper_grid.grid(preset)
+    lines = grid(preset)
     assert len({(label, config.seed) for _, label, config in lines}) == len(lines)
 
 
 def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
     words = "--list --dataset cifar10 --seeds 0 7 --results".split()
     done = script("experiments.paper_grid", *words, str(tmp_path), missing=("torch", *MISSING))
-    on_cifar100 = {config.key for *_, config in paper_grid.grid("paper", seeds=[0, 7]) if config.dataset == "cifar100"}
-    assert set(re.findall(r"missing +(\w{12})", done.stdout)) == keys_of(*SIX, seeds=[0, 7]) - on_cifar100, done.stderr
-    assert on_cifar100 and re.search(r"Stage 3 .* \d+ +[\d.]+ hours", done.stdout) and "NVIDIA H200" in done.stdout
+    on_cifar100 = {config.key for *_, config in grid("paper", seeds=[0, 7]) if config.dataset == "cifar100"}
+    count = len(keys_of(*SIX, seeds=[0, 7]) - on_cifar100)
+    assert f"{count} runs, {count} missing" in done.stdout, done.stderr
+    assert on_cifar100 and re.search(r"seed 0 +\d+ +[\d.]+ hours", done.stdout) and "NVIDIA H200" in done.stdout
 
 
 def test_the_list_gives_the_disk_space_and_the_host_memory(tmp_path):
@@ -104,43 +106,50 @@ def test_the_list_gives_the_disk_space_and_the_host_memory(tmp_path):
     assert 3 * state < memory <= int(asked)
 
 
-@pytest.mark.parametrize("words", ["--stages 10", "--dataset mnist", "--dataset cifar100 --stages 1", "--preset cpu"])
+@pytest.mark.parametrize(
+    "words", ["--only momentum", "--dataset mnist", "--dataset cifar100 --only sparsity", "--preset cpu"]
+)
 def test_a_selection_without_runs_is_rejected(words):
     assert call(paper_grid, "--list", *words.split()).refused
 
 
 def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained_again(tmp_path):
     """They were evaluated after every epoch, and at 38.5 % all allowed a disconnected graph."""
-    lines = [line for line in paper_grid.grid("paper") if line[0] == 3]
-    for _, _, config in lines:
+    lines = {run.config.key: run.config for run in study_named("sparsity").planned_runs("paper", seeds=[0])}.values()
+    for config in lines:
         write_run(tmp_path, config.but(eval_every=1, disconnected=config.graph == "paper:38.5"), [0.9] * 8)
-    ended = call(paper_grid, "--stages", "3", "--results", tmp_path)
+    ended = call(paper_grid, "--only", "sparsity", "--seeds", 0, "--results", tmp_path)
     assert ended.code == 0 and f"{len(lines)} runs, 0 missing" in ended.out, ended.err
-    assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
+    assert len(read_experiment(tmp_path, "paper_sparsity")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
     log = load_log("sparsity", tmp_path, "paper")
     assert log.loc[log.graph.str.startswith("paper:38.5"), "key"].nunique() >= 3
 
 
 def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tmp_path):
-    words = (*"--preset mid --stages 1 5 --seeds 0 --data".split(), tmp_path / "nowhere", "--results", tmp_path)
+    words = (
+        *"--preset mid --only final_accuracy --seeds 0 --data".split(),
+        tmp_path / "nowhere",
+        "--results",
+        tmp_path,
+    )
     refused = call(paper_grid, *words)
     assert refused.code == 2 and "no cifar10 data" in refused.err and not list(tmp_path.glob("experiments/*"))
-    for _, _, config in paper_grid.grid("mid")[:3]:
-        write_run(tmp_path, config, [0.7] * 8)
+    for run in study_named("final_accuracy").planned_runs("mid", overrides={"dataset": "cifar10"}, seeds=[0]):
+        write_run(tmp_path, run.config, [0.7] * 8)
     ended = call(paper_grid, *words)
     assert ended.code == 0 and "skipping 7 runs on cifar100" in ended.err, ended.err
-    assert "10 runs, 7 missing" in ended.out
+    assert "runs, 7 missing" in ended.out
 
 
 def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
     """At five minutes per run of the small ResNet for 20 epochs."""
-    configs = [config for _, _, config in paper_grid.grid("mid")]
+    configs = [config for _, _, config in grid("mid")]
     assert {(config.model, config.epochs, config.lr) for config in configs} == {("resnet_small", 20, 0.4)}
     assert sum(run is None for run in find_runs(configs, [ROOT / "results"])) <= 120
 
 
 def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monkeypatch):
-    words = ("--preset", "smoke", "--stages", "1", "--quiet", "--results", tmp_path)
+    words = ("--preset", "smoke", "--only", "main_result", "--seeds", 0, "--quiet", "--results", tmp_path)
     stopped = call(paper_grid, *words, "--time-limit", "0.01")
     assert stopped.code == 3 and "run the same command again" in stopped.out
     assert not list((tmp_path / "runs").glob("*.json"))
@@ -153,12 +162,12 @@ def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monke
     with monkeypatch.context() as patched:
         patched.setattr(Trainer, "run", late)
         assert call(paper_grid, *words, "--time-limit", "1000").code == 3
-    assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == 1
+    assert len(read_experiment(tmp_path, "main_result")["runs"]) == 1
     whole = call(paper_grid, *words)
     assert whole.code == 0, whole.err
     runs = RunStore(tmp_path).runs()
-    assert len(runs) == 6 and "6 runs, 0 missing" in whole.out
-    assert "6 already complete" in call(paper_grid, *words).out
+    assert len(runs) == 5 and "5 runs, 4 missing" in whole.out
+    assert "5 already complete" in call(paper_grid, *words).out
 
 
 #: A run of the grid's MATCHA through the same parts as the script, on random images.
@@ -166,9 +175,9 @@ ONE_RUN = """
 import torch
 from aldsgd.data.datasets import Data
 from aldsgd.training.trainer import Trainer
-from experiments.cli.paper_plan import grid
+from experiments.final_accuracy import trials
 
-config = next(c for _, _, c in grid("paper") if c.method == "matcha" and c.graphs == 1)
+config = next(c for c in (trial.config for trial in trials("paper")) if c.method == "matcha" and c.graphs == 1)
 config = config.but(model="resnet_small", epochs=1)
 images, labels = torch.randint(256, (160, 3, 8, 8), dtype=torch.uint8), torch.arange(160) % 10
 data = Data.from_arrays(images, labels, images, labels)

@@ -22,7 +22,7 @@ from experiments.study.catalogue import load_log
 from experiments.study.changed import changed_experiments
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import recorded_table, run_study
 
 ROOT = Path(__file__).parents[2]
 SIX = (main_result, final_accuracy, convergence, sparsity, communication, ablation)
@@ -119,7 +119,7 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
     assert (cells["MB in total"].value.mean, cells["MB to first reach the target"].value.mean) == pytest.approx(
         (400, 300)
     )
-    assert "MATCHA" not in set(communication.STUDY.recorded_table(tmp_path, "mid").rows["method"])
+    assert "MATCHA" not in set(recorded_table(communication.STUDY, tmp_path, "mid").rows["method"])
 
 
 def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
@@ -182,7 +182,7 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
     out = run_study(sparsity).out
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
     assert "use --preset paper or mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
-    assert "53.8 % graphs, as the authors compare:\n  missing" in run_study(sparsity, "--list").out
+    assert re.search(r"  missing .* 53.8 % graphs, as the authors compare: ", run_study(sparsity, "--list").out)
 
 
 def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
@@ -270,7 +270,7 @@ def test_bad_input_is_one_line(here, arguments, message):
 
 
 def test_a_narrow_terminal_shows_every_cell():
-    table = final_accuracy.STUDY.recorded_table(ROOT / "results")
+    table = recorded_table(final_accuracy.STUDY, ROOT / "results")
     text = to_terminal(table, width=80)
     assert max(map(len, text.splitlines())) <= 80
     assert all(cell.strip("*") in text for line in table.text for cell in line)
@@ -288,9 +288,9 @@ def test_the_readme_has_a_row_for_each_script():
 @pytest.mark.parametrize("diverges", ["aldsgd", "dpsgd"])
 def test_a_diverged_seed_is_marked_and_leaves_no_mean_or_gain(script, diverges, tmp_path):
     for run in {run.config.key: run for run in script.STUDY.planned_runs("smoke")}.values():
-        has_diverged = run.config.method == diverges and run.seed == 1
+        has_diverged = run.config.method == diverges and run.config.seed == 1
         write_run(tmp_path, run.config, [0.125 if has_diverged else 0.5] * 8, diverged=has_diverged)
-    table = script.STUDY.recorded_table(tmp_path, "smoke")
+    table = recorded_table(script.STUDY, tmp_path, "smoke")
     cells = [cell for line in table.text[1:] for cell in line[1:]]
     assert "1 of 2 diverged" in cells and "diverged" in table.caption
     assert not [cell for cell in cells if re.search(r"\b(31\.2|18\.75|nan)|n = 1", cell)]  # the means with that seed

@@ -36,7 +36,7 @@ SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--jobs", "1")
 
 def planned_keys(study, *words):
     request = read_request(study, make_parser(study, study.name, words).parse_args(words))
-    return {config.key for run_list in request.run_lists for *_, config in run_list.runs}
+    return {config.key for each in (request, *request.extended) for config in each.configs}
 
 
 @pytest.mark.parametrize("preset, own, with_details", [("mid", 167, 267), ("paper", 290, 540)])

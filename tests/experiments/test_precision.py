@@ -3,13 +3,12 @@
 import pytest
 
 from experiments import ablation, communication, convergence, final_accuracy, main_result, sparsity
-from experiments.cli.paper_plan import grid
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
 from experiments.report.paper.full_size import MAIN, TRIALS, FullSizeRuns
 from experiments.report.paper.leader_effects import find_effects
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import run_study
+from tests.helpers.studies import grid, run_study
 
 
 def request_of(script, line):
@@ -21,7 +20,7 @@ def test_the_six_scripts_plan_the_runs_of_the_grid_in_that_precision():
     planned = {
         config.key
         for script in (main_result, final_accuracy, convergence, sparsity, communication, ablation)
-        for *_, config in request_of(script, "--preset mid --precision tf32 --list").run_lists[0].runs
+        for *_, config in request_of(script, "--preset mid --precision tf32 --list").runs
     }
     assert planned == {config.key for *_, config in grid("mid", precision="tf32")}
     assert planned.isdisjoint(config.key for *_, config in grid("mid"))
@@ -31,7 +30,7 @@ def test_the_six_scripts_plan_the_runs_of_the_grid_in_that_precision():
 def test_a_changed_setting_is_compared_with_the_default_in_the_same_precision(change):
     request = request_of(main_result, f"--precision bf16 {change} --list")
     assert request.defaults[0]["precision"] == "bf16"
-    assert {config.precision for *_, config in request.run_lists[0].runs} == {"bf16"}
+    assert {config.precision for *_, config in request.runs} == {"bf16"}
 
 
 def test_naming_float32_changes_nothing():

@@ -12,6 +12,7 @@ from aldsgd.records.listings import MissingRuns, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.training.trainer import Trainer
 from experiments import main_result, paper_grid, quickstart
+from experiments.cli.run_lists import lacking_runs
 from experiments.report.missing import require_log
 from experiments.running import estimate, timing
 from experiments.running.cost import ONE_GPU, describe_cost, format_costs
@@ -23,7 +24,7 @@ from paper_tables import table
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import NAME, pretended
-from tests.helpers.studies import run_study
+from tests.helpers.studies import grid, run_study
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 WRN = PAPER.but(dataset="cifar100", model="wrn28_10_authors")
@@ -73,7 +74,7 @@ def test_the_estimate_agrees_with_the_recorded_run_that_had_its_gpu_to_itself():
 
 
 def test_the_estimate_for_preset_mid_agrees_with_the_recorded_runs():
-    runs = RunStore(RESULTS).found({config.key for *_, config in paper_grid.grid("mid")}).values()
+    runs = RunStore(RESULTS).found({config.key for *_, config in grid("mid")}).values()
     fused = [run.meta["extra"]["seconds_total"] for run in runs if run.meta["extra"]["engine"] == "fused"]
     assert run_seconds(MID, Execution(threads=1, engine="fused")) == pytest.approx(statistics.median(fused), rel=0.25)
 
@@ -118,8 +119,8 @@ def test_list_and_show_count_only_the_missing_runs(tmp_path):
 @pytest.mark.long
 def test_the_table_of_the_guide_agrees_with_the_list_of_the_grid():
     guide, listed = table("rerun_cost", RESULTS), call(paper_grid, "--list", "--device", "cuda").out
-    lines = paper_grid.grid("paper")
-    missing = [config for *_, config in lines if f"missing   {config.key}" in listed]
+    lines = grid("paper")
+    missing = [config for *_, config in lacking_runs(lines, [str(RESULTS)])]
     counts = [int(str(guide.cell("all six", column))) for column in ("recorded", "missing")]
     assert counts == [len(lines) - len(missing), len(missing)]
     hours = sum(run_seconds(config, ONE_GPU) for config in missing) / HOUR
@@ -180,7 +181,19 @@ def test_measured_times_replace_the_estimate_for_each_precision(slow_machine, tm
 @pytest.mark.parametrize("device", ["--device=cuda", "--gpus=1"])
 def test_measuring_names_the_users_card_and_stores_nothing(slow_machine, tmp_path, device):
     with pretended():
-        ended = call(paper_grid, "--preset", "smoke", "--stages", "1", "--measure", device, "--results", tmp_path)
+        ended = call(
+            paper_grid,
+            "--preset",
+            "smoke",
+            "--only",
+            "main_result",
+            "--seeds",
+            0,
+            "--measure",
+            device,
+            "--results",
+            tmp_path,
+        )
     run = 5 + 4 * 0.5 + 9 * 2 * 64 * 0.001
-    assert ended.code == 0 and re.search(rf"on one {NAME}\n +total +6 +{roughly(6 * run)}\n", ended.out), ended.out
+    assert ended.code == 0 and re.search(rf"on one {NAME}\n +total +5 +{roughly(5 * run)}\n", ended.out), ended.out
     assert "H200" not in ended.out.replace(NAME, "") and not list(tmp_path.iterdir())

@@ -6,7 +6,6 @@ import re
 import runpy
 import subprocess
 import sys
-from argparse import Namespace
 from dataclasses import fields
 from pathlib import Path
 from types import SimpleNamespace
@@ -32,7 +31,6 @@ from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
 from experiments import quickstart, run
-from experiments.cli.request import with_workers
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution, parser
 from experiments.running.run_options import configuration, run_parser
@@ -40,6 +38,7 @@ from experiments.shared import rates
 from experiments.studies.robustness import cifar10_short
 from experiments.study.catalogue import study_named
 from tests.helpers.calling import SHORT, call, files
+from tests.helpers.studies import requests_of_all
 
 ROOT = Path(__file__).parents[2]
 
@@ -112,11 +111,12 @@ def test_damaged_data_is_named(tmp_path):
 
 def test_an_experiment_has_as_many_workers_as_asked_for(monkeypatch):
     """All its methods, with nothing else changed; where graphs are what is compared, nothing would be left."""
-    resized = with_workers(quickstart.STUDY, 12).trials_of_seed("cpu", 3)
+    resized = quickstart.STUDY.planned_runs("cpu", overrides={"workers": 12}, seeds=[3])
     for (label, own), trial in zip(quickstart.configurations("cpu", 3), resized, strict=True):
         assert label == trial.label and trial.config == own.but(workers=12, graph="ring")
-    with pytest.raises(ConfigError, match="compare methods, with python -m experiments.convergence --workers 12"):
-        with_workers(study_named("sparsity_extended"), 12).trials_of_seed("cpu", 3)
+    for name, change in ("sparsity_extended", {"workers": 12}), ("tuning", {"lr": 0.1}), ("sensitivity", {"p1": 0.1}):
+        with pytest.raises(ConfigError, match="this experiment compares values of --"):
+            study_named(name).plan("cpu", overrides=change)
 
 
 def check_quickstart(results: Path) -> None:
@@ -217,9 +217,9 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
         listed = [(label, seed, c.record()) for label, seed, c in run_list.runs]
         write_experiment(how.results, run_list.name, run_list.preset, listed, run_list.conditions)
 
-    monkeypatch.setattr("experiments.cli.study_training.train", stand_in)
-    monkeypatch.setattr("experiments.study.definition.listed_log", lambda *_, **__: SimpleNamespace(empty=False))
-    monkeypatch.setattr("experiments.cli.output.show", lambda study, log, _: print(f"table of {study.name}"))
+    monkeypatch.setattr("experiments.cli.training.train", stand_in)
+    monkeypatch.setattr("experiments.cli.request.Request.log", lambda _: SimpleNamespace(empty=False))
+    monkeypatch.setattr("experiments.cli.output.show", lambda study, *_: print(f"table of {study.name}"))
     for options, folder in ((), tmp_path / "cache" / "smoke"), (("--results", "mine"), Path("mine")):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "smoke", "--seeds", "0", *options])
         runpy.run_path(str(ROOT / name), run_name="__main__")
@@ -231,10 +231,9 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
 
 def planned_by_all(preset, only=None, seeds=None):
     """Return the runs of each stored list that ``experiments.all`` plans, and its notes."""
-    options = Namespace(preset=preset, seeds=seeds, link=None)
-    studies = [study for study in all_experiments.select_studies(only) if study.is_listed]
-    run_lists, notes = all_experiments.plan_studies(studies, options, "none")
-    return {run_list.name: run_list.runs for run_list in run_lists}, notes
+    studies = [study for study in all_experiments.select_studies(only) if study.full_log]
+    requests, notes = requests_of_all(studies, preset, seeds)
+    return {request.study.name: request.labelled_runs for request in requests}, notes
 
 
 @pytest.mark.long
@@ -310,7 +309,7 @@ def test_the_default_results_folder_is_not_the_committed_one():
 def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monkeypatch, capsys, tmp_path):
     made = []
     monkeypatch.setattr(
-        "experiments.cli.study_training.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
+        "experiments.cli.training.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
     )
     monkeypatch.setattr("experiments.cli.output.show", lambda *_: None)
     monkeypatch.setenv("ALDSGD_DATA", str(tmp_path))

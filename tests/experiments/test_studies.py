@@ -15,6 +15,7 @@ from experiments.all import select_studies
 from experiments.study.catalogue import study_named
 from figures import all as all_figures
 from tests.helpers.listings import listing
+from tests.helpers.made_up_runs import write_run
 from tests.helpers.recorded_tables import network_row
 from tests.helpers.studies import run_study, script_modules
 
@@ -121,6 +122,10 @@ def test_a_study_of_configurations_runs_with_other_workers(larger, tmp_path):
     indirect=["larger"],
     ids=["baseline", "name", "field"],
 )
-def test_a_mistake_in_a_new_study_is_named_and_does_not_stop_the_others(larger, message):
+def test_a_mistake_in_a_new_study_is_named_and_does_not_stop_the_others(larger, message, tmp_path):
+    config = study_named("main_result").planned_runs("smoke")[0].config
+    write_run(tmp_path / "mine", config, [0.5] * 8)
+    for name in ("main_result", "larger"):
+        write_experiment(tmp_path / "mine", name, "smoke", [("D-PSGD", 0, config.record())])
     with pytest.warns(UserWarning, match=message):
-        assert paper_tables.table_names("all", ROOT / "results")[0] == "main_result"
+        assert paper_tables.table_names("all", tmp_path / "mine")[0] == "main_result"

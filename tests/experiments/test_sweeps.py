@@ -139,7 +139,7 @@ def test_further_seeds_are_joined_in_the_folder_and_in_the_command(figures):
     for seed in (0, 7):
         assert run_study(main_result, *options, "--seeds", seed).code == 0
     (experiment,) = changed_experiments(Path("mine"))
-    (sweep,) = experiment.sweeps(Path("mine"))
+    ((_, sweep),) = experiment.compare(Path("mine"))
     assert sweep.groupby("setting")["seed"].agg(set).tolist() == [{0, 7}] * 3
     run_study(main_result, *options, "--show")
     assert set(written_table(figures)["worst, n"]) == {2}
@@ -158,7 +158,7 @@ def test_further_seeds_are_joined_in_the_folder_and_in_the_command(figures):
 def test_a_sweep_plans_each_value_and_the_default(options, field, values):
     words, study = options.split(), final_accuracy.STUDY
     request = read_request(study, make_parser(study, "", words).parse_args(words))
-    assert {getattr(config, field) for *_, config in request.run_lists[0].runs} == values
+    assert {getattr(config, field) for *_, config in request.runs} == values
 
 
 @pytest.mark.parametrize(

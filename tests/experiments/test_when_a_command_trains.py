@@ -11,7 +11,6 @@ from experiments import convergence, main_result
 from experiments.cli import output
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
-from experiments.cli.study_training import runs_to_store
 from experiments.study.catalogue import study_named
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
@@ -100,7 +99,7 @@ def test_the_action_and_the_preset_of_a_command_line(line, expected):
 def test_only_the_command_line_chooses_the_dataset(line, dataset, monkeypatch):
     def planned():
         request = request_of(line)
-        return request.action, [(config.dataset, config.key) for *_, config in request.run_lists[0].runs]
+        return request.action, [(config.dataset, config.key) for *_, config in request.runs]
 
     plain = planned()
     assert {name for name, _ in plain[1]} == {dataset}
@@ -129,13 +128,14 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     assert ended.code == 0 and files(Path("results")) == recorded, ended.err
     assert [run.config["p1"] for run in RunStore("my_results").runs()] == [0.1, 0.1]
     request = request_of(" ".join(map(str, ["main_result", *options, "--lambda-n 0.1 --seeds 0 --show"])))
-    log = request.log(request.changes.points[0])
+    log = request.log()
     assert log.borrowed.equals(log.algorithm != "aldsgd") and log.borrowed.any()
     assert "The project's recorded runs are used for" in ended.out and "(project's runs)" in ended.out
 
 
 def test_neither_a_table_nor_its_extended_study_retrains_a_recorded_run():
-    runs = runs_to_store(request_of("final_accuracy --preset paper --data DIR"))
+    request = request_of("final_accuracy --preset paper --data DIR --details")
+    runs = [run for each in (request, *request.extended) for run in each.to_store(each.runs)]
     assert runs and not RunStore(ROOT / "results").found({config.key for *_, config in runs})
 
 
@@ -143,9 +143,9 @@ def test_a_named_folder_is_never_mixed_with_the_recorded_runs():
     trial, _ = convergence.STUDY.plan("mid")[0]
     write_run(Path("my_results"), trial.config, [0.5] * 8)
     named = request_of("convergence --preset mid --results my_results --show")
-    assert named.log({}).key.nunique() == 1
+    assert named.log().key.nunique() == 1
     unnamed = request_of("convergence --preset mid --show")
-    log = unnamed.log({}, full=True)
+    log = unnamed.log(full=True)
     assert not log.missing_runs.any() and all("my_results" not in str(run.file) for run in log.run)
 
 

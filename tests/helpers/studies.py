@@ -1,12 +1,17 @@
 """The paper's scripts, called in this process as a shell would call them."""
 
+from argparse import Namespace
 from functools import cache, partial
 from importlib import import_module
 from types import SimpleNamespace
 
 from aldsgd.support.commands import registry
+from experiments import all as all_command
+from experiments import paper_grid
 from experiments.cli import study_command
-from experiments.study.catalogue import is_study
+from experiments.cli.run_lists import RunList
+from experiments.running.options import Execution
+from experiments.study.catalogue import is_study, paper_studies
 from tests.helpers.calling import Ended, call
 
 #: The paper's tables and figures that the committed results give, in order.
@@ -38,3 +43,24 @@ def script_modules():
 def run_study(script, *arguments) -> Ended:
     main = partial(study_command.run_study, script.STUDY, script.__doc__)
     return call(SimpleNamespace(__name__=script.__name__, main=main), *arguments)
+
+
+def run_list(study, preset, **selection):
+    return RunList.of(study, preset, study.plan(preset, **selection))
+
+
+def requests_of_all(studies, preset, seeds=None, precision=None):
+    """Return what ``experiments.all`` plans for an empty folder, and its notes."""
+    options = Namespace(
+        preset=preset, seeds=seeds, precision=precision, link=None, results="none", show=False, list=True
+    )
+    return all_command.plan_studies(studies, options, Execution(results="none"))
+
+
+def grid(preset, **options):
+    """Return the (label, seed, configuration) that ``paper_grid`` trains, in its order."""
+    return paper_grid.in_order(all_command.labelled(requests_of_all(paper_studies(), preset, **options)[0]))
+
+
+def recorded_table(study, folder, preset=None):
+    return study.table(study.load(folder, preset))

@@ -11,9 +11,10 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from experiments import run
-from experiments.cli.paper_plan import SCRIPTS, grid
+from experiments.study.catalogue import paper_studies
 from tests.helpers.calling import call
 from tests.helpers.slurm import ROOT, local_cluster, wait_until
+from tests.helpers.studies import grid
 
 pytestmark = pytest.mark.long
 ONE_GPU = [ROOT / "experiments/slurm/eight_workers_on_one_gpu.sbatch"]
@@ -148,7 +149,7 @@ def test_the_documented_command_reruns_the_paper_on_all_gpus_of_a_node(slurm, mo
     trained = [line.split()[1:] for line in events.read_text().splitlines() if line.startswith("run ")]
     assert sorted(key for key, _ in trained) == sorted(config.key for *_, config in grid("smoke", seeds=[0]))
     assert {gpu for _, gpu in trained} == set("0123")
-    for name in SCRIPTS:
+    for name in (study.name for study in paper_studies()):
         suffixes = {path.suffix for path in Path("my_results").glob(f"*{name}*")}
         assert Path(f"my_results/{name}.smoke.csv").is_file() and suffixes >= {".tex", ".pdf"}, job.log()
 

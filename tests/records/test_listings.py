@@ -23,10 +23,10 @@ from aldsgd.records.store import RunStore, key
 from aldsgd.support import commands
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
-from experiments.cli.run_lists import plan_command
 from experiments.running.configuration import RunConfig
 from experiments.study.catalogue import study_named
 from tests.helpers.stored_runs import CONFIG, record
+from tests.helpers.studies import run_list
 
 
 def test_a_command_is_said_as_it_can_be_typed(tmp_path, monkeypatch):
@@ -136,7 +136,7 @@ def test_presets_are_listed_side_by_side_and_the_larger_is_shown(tmp_path, prese
 
 def write_lists(entries, store, preset):
     for name, runs in entries.items():
-        (declared,) = plan_command([study_named(name)], preset, str(store.root), seeds=[0])
+        declared = run_list(study_named(name), preset, seeds=[0])
         replace(declared, runs=runs).write(str(store.root))
 
 

@@ -28,9 +28,8 @@ from aldsgd.workers import evaluation, models
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
-from experiments.cli.paper_plan import grid
 from tests.helpers.meta_gpu import counting
-from tests.helpers.studies import script_modules
+from tests.helpers.studies import grid, script_modules
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
 
