@@ -25,7 +25,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.support.choices import PRECISIONS
 from aldsgd.support.errors import ConfigError
-from experiments.all import add_options, select_studies, train_studies
+from experiments.cli.several_studies import add_options, select_studies, train_studies
 from experiments.cli.study_command import run_study
 from experiments.running.command import Session, command
 from experiments.running.configuration import Planned

@@ -11,7 +11,7 @@ import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support import commands, console
-from experiments.all import select_studies
+from experiments.cli.several_studies import select_studies
 from experiments.study.catalogue import study_named
 from figures import all as all_figures
 from tests.helpers.listings import listing

@@ -6,9 +6,8 @@ from importlib import import_module
 from types import SimpleNamespace
 
 from aldsgd.support.commands import registry
-from experiments import all as all_command
 from experiments import paper_grid
-from experiments.cli import study_command
+from experiments.cli import several_studies, study_command
 from experiments.cli.run_lists import RunList
 from experiments.running.options import Execution
 from experiments.study.catalogue import is_study, paper_studies
@@ -54,12 +53,12 @@ def requests_of_all(studies, preset, seeds=None, precision=None):
     options = Namespace(
         preset=preset, seeds=seeds, precision=precision, link=None, results="none", show=False, list=True
     )
-    return all_command.plan_studies(studies, options, Execution(results="none"))
+    return several_studies.plan_studies(studies, options, Execution(results="none"))
 
 
 def grid(preset, **options):
     """Return the (label, seed, configuration) that ``paper_grid`` trains, in its order."""
-    return paper_grid.in_order(all_command.labelled(requests_of_all(paper_studies(), preset, **options)[0]))
+    return paper_grid.in_order(several_studies.labelled(requests_of_all(paper_studies(), preset, **options)[0]))
 
 
 def recorded_table(study, folder, preset=None):
