@@ -118,8 +118,11 @@ class Used:
 
     def variables(self) -> dict[str, Any]:
         """Return all used variables as they are now, by names such as "my_rule.SMOOTHED"."""
-        found = ((owner.__name__, *each) for owner in self.owners for each in self.variables_in(owner).items())
-        return {f"{owner}.{name}": value for owner, name, value in found}
+        found: dict[str, Any] = {}
+        for owner in self.owners:
+            prefix = f"{owner.__module__}.{owner.__qualname__}" if isinstance(owner, type) else owner.__name__
+            found |= {f"{prefix}.{name}": value for name, value in self.variables_in(owner).items()}
+        return found
 
     def walk(self, path: str, root: object) -> None:
         """Visit each value below ``root`` once, on the shortest path to it."""

@@ -99,7 +99,7 @@ class CodeWatch:
                 self.steps = rehearse(self.method, Settings(), FIRST, range(FIRST), seed=0)
         self.code, self.watched = used_in_run(self.method), used_by(*module_state.watched_modules())
         self.first, self.first_attributes = module_state.Snapshot(*self.code), attributes(self.method)
-        self.first_variables = _variables(self.watched) | _variables(self.first.used)
+        self.first_watched, self.first_used = _variables(self.watched), _variables(self.first.used)
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -129,10 +129,10 @@ class CodeWatch:
     def warn_of_unsaved_state(self, state: SimpleNamespace) -> bool:
         """Warn if the method has changed values that no checkpoint holds, and return whether it has."""
         has_attributes = warn_of_changed(self.method, self.first_attributes, state)
-        names = _changed(self.first_variables, _variables(self.watched))
+        names = _changed(self.first_watched, _variables(self.watched))
         # Outside a command, the variables belong to the program, which may log to them.
         if not (has_attributes or names) and all(self._compare_next_run()):
-            names = _changed(self.first_variables, _variables(self.first.used))
+            names = _changed(self.first_used, _variables(self.first.used))
             names = names or [f"a variable beside {type(self.method).__name__}"]
         if names:
             warnings.warn(
