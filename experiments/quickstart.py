@@ -29,8 +29,6 @@ from experiments.settings import GRAPH, SEEDS
 from experiments.shared.scales import PLAIN, Entry, method
 from experiments.study.catalogue import BUNDLED, from_configurations, load_log
 
-#: Not one of ``experiments.all``.
-APART = True
 EPOCHS = {"smoke": 2, "cpu": 30, "paper": 30}
 COMPARED = (
     "no exchange", "D-PSGD (released schedule)", "D-PSGD", "MATCHA", "all-reduce",
@@ -50,7 +48,7 @@ STUDY = from_configurations(
     seeds=SEEDS | {"smoke": SEEDS["cpu"]},
     table=methods,
     figures=["figures.compare"],
-    in_all=not APART,
+    in_all=False,
 )
 
 

@@ -29,7 +29,7 @@ from experiments.running.wrapping import wrapped
 from experiments.shared.trials import Plan, Trial, runs_of
 from experiments.study.changed import ChangedExperiment, changed_experiments
 from experiments.study.earlier_version import against_earlier_version
-from experiments.study.lookup import find_runs
+from experiments.study.lookup import missing_configs
 from experiments.study.overrides import as_flags, describe
 from experiments.study.sweep import Sweep, make_sweep
 
@@ -143,9 +143,7 @@ def _advice(request: Request, experiment: ChangedExperiment, shown: Sequence[Swe
     if not wanted:
         return ""
     overrides, sweep = wanted[0]
-    configs = [run.config for run in runs_of(sweep.default.plan)]
-    found = find_runs(configs, experiment.folders(request.own_folder))
-    missing = [config for config, run in zip(configs, found, strict=True) if run is None]
+    missing = missing_configs([sweep.default.plan], experiment.folders(request.own_folder))
     if {config.key for config in missing} <= {run.config.key for run in runs_of(experiment.points[0])}:
         return ""
     command = request.training_command(as_flags(overrides))

@@ -76,7 +76,7 @@ def distinct(entries: Iterable[Planned]) -> list[Planned]:
 
 def lacking_runs(runs: Sequence[Planned], folders: Sequence[str]) -> list[Planned]:
     """Return the runs that none of the folders has."""
-    found = find_runs([config for _, _, config in runs], folders) if folders else [None] * len(runs)
+    found = find_runs([config for _, _, config in runs], folders)
     return [run for run, recorded in zip(runs, found, strict=True) if recorded is None]
 
 

@@ -14,7 +14,7 @@ from experiments.running.options import Execution
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import BUNDLED, load_log, study_named
 from experiments.study.definition import Study
-from experiments.study.lookup import find_runs
+from experiments.study.lookup import missing_configs
 
 
 def training_hint(
@@ -29,8 +29,7 @@ def training_hint(
 
 
 def _hint_for(study: Study, preset: str, folder: Path, subject: str) -> str:
-    planned = list({run.config.key: run.config for run in study.planned_runs(preset)}.values())
-    missing = [config for config, run in zip(planned, find_runs(planned, [folder]), strict=True) if not run]
+    missing = missing_configs([study.plan(preset)], [folder])
     data = ["--data", "DIR"] if any(config.dataset != "digits" for config in missing) else []
     command = call(study.name, "--preset", preset, *data, results=folder)
     return training_hint(missing, preset, command, subject=subject)

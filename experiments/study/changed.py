@@ -18,10 +18,10 @@ from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, checked_format, one_line
 from aldsgd.tables.words import without_folder
-from experiments.shared.trials import Plan, runs_of
+from experiments.shared.trials import Plan
 from experiments.study.catalogue import default_folder
 from experiments.study.log import planned_log
-from experiments.study.lookup import find_runs
+from experiments.study.lookup import find_runs, missing_configs
 from experiments.study.migrations import migrate_changed_settings
 from experiments.study.stored_trials import read_plan, store_plan
 from experiments.study.sweep import Point, Sweep, values_text
@@ -92,12 +92,10 @@ class ChangedExperiment:
         """Let the folder's page show it. Its runs do not need this file, so a failure is only a warning."""
         sweeps = [sweep for sweep in self.comparisons if [point.plan for point in sweep.points] == self.points]
         plans = *self.points, *(sweep.default.plan for sweep in sweeps)
-        configs = [run.config for plan in plans for run in runs_of(plan)]
-        lacking = [config for config, run in zip(configs, find_runs(configs, [folder]), strict=True) if run is None]
         fields = {name: getattr(self, name) for name in ("script", "preset", "changes", "change_note")} | {
             "format": _FORMAT,
-            "seeds": sorted({config.seed for config in configs}),
-            "uses_recorded_runs": any(find_runs(lacking, self.folders(folder)[1:])),
+            "seeds": sorted({seed for plan in plans for _, seeds in plan for seed in seeds}),
+            "uses_recorded_runs": any(find_runs(missing_configs(plans, [folder]), self.folders(folder)[1:])),
             "points": [*map(store_plan, self.points)],
             "comparisons": [
                 {

@@ -10,7 +10,7 @@ from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from experiments.running.configuration import Planned, RunConfig
-from experiments.shared.trials import equivalent_configs
+from experiments.shared.trials import Plan, equivalent_configs, runs_of
 
 _REMEMBERED: ContextVar[dict[Hashable, Any] | None] = ContextVar("remembered", default=None)
 
@@ -51,11 +51,17 @@ def keys_of(config: RunConfig) -> list[str]:
 
 def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
     """Return the recorded run of each configuration from the first folder that has it, or None."""
-    keys = [keys_of(config) for config in configs]
+    keys = [keys_of(config) if folders else [] for config in configs]
     recorded: dict[str, Run] = {}
     for folder in reversed(folders):
         recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
     return [next((recorded[key] for key in candidates if key in recorded), None) for candidates in keys]
+
+
+def missing_configs(plans: Iterable[Plan], folders: Sequence[Path | str]) -> list[RunConfig]:
+    """Return each planned run that none of the folders has."""
+    configs = list({keys_of(run.config)[0]: run.config for plan in plans for run in runs_of(plan)}.values())
+    return [config for config, run in zip(configs, find_runs(configs, folders), strict=True) if run is None]
 
 
 def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:

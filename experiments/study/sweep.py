@@ -9,10 +9,10 @@ import pandas as pd
 from aldsgd.tables.setting import block_names, listed
 from aldsgd.tables.words import symbol, without_folder
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.shared.trials import Plan, Trial, runs_of
+from experiments.shared.trials import Plan, Trial
 from experiments.study.changing import options_of
 from experiments.study.log import planned_log
-from experiments.study.lookup import find_runs
+from experiments.study.lookup import missing_configs
 
 #: The name under which an edit of the source code appears among the settings.
 CODE = "code"
@@ -109,9 +109,9 @@ class Sweep(NamedTuple):
         order = {name: index for index, name in enumerate(at_default["series"].unique())}
         log = log.iloc[log["series"].map(order).to_numpy().argsort(kind="stable")]
 
-        planned = {run.config.key: run.config for point in points for run in runs_of(point.plan)}
-        missing = sum(run is None for run in find_runs([*planned.values()], folders))
-        return log.assign(planned_runs=len(planned), missing_runs=missing, **self._words())
+        plans = [point.plan for point in points]
+        planned, missing = missing_configs(plans, []), missing_configs(plans, folders)
+        return log.assign(planned_runs=len(planned), missing_runs=len(missing), **self._words())
 
     def _words(self) -> dict[str, str]:
         """Return the columns from which the table and the figure take their title and their caption."""

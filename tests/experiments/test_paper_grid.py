@@ -70,7 +70,7 @@ def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_mai
     keys = [config.key for _, _, config in lines]
     assert keys[:3] == ["808db88a413f", "b989406a4139", "0188a46d9320"]
     assert [config.seed for _, _, config in lines[:30]] == [seed for seed in range(5) for _ in range(6)]
-    assert len(keys) == len({(label, config.seed) for _, label, config in lines}) == 290 and set(keys) == keys_of(*SIX)
+    assert len(keys) == len({(label, seed) for label, seed, _ in lines}) == 290 and set(keys) == keys_of(*SIX)
     main = keys_of("main_result")
     further = [config.key in main for _, _, config in lines if config.seed]
     assert further == sorted(further, reverse=True)
@@ -84,7 +84,7 @@ def test_the_grid_is_exactly_the_runs_of_the_six_scripts_and_begins_with_the_mai
 @pytest.mark.parametrize("preset", paper_grid.PRESETS)
 def test_each_run_of_a_preset_has_its_own_label(preset):
     lines = grid(preset)
-    assert len({(label, config.seed) for _, label, config in lines}) == len(lines)
+    assert len({(label, seed) for label, seed, _ in lines}) == len(lines)
 
 
 def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
@@ -120,7 +120,8 @@ def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained
         write_run(tmp_path, config.but(eval_every=1, disconnected=config.graph == "paper:38.5"), [0.9] * 8)
     ended = call(paper_grid, "--only", "sparsity", "--seeds", 0, "--results", tmp_path)
     assert ended.code == 0 and f"{len(lines)} runs, 0 missing" in ended.out, ended.err
-    assert len(read_experiment(tmp_path, "paper_sparsity")["runs"]) == len(RunStore(tmp_path).runs()) == len(lines)
+    listed = {entry["key"] for entry in read_experiment(tmp_path, "paper_sparsity")["runs"]}
+    assert len(listed) == len(RunStore(tmp_path).runs()) == len(lines)
     log = load_log("sparsity", tmp_path, "paper")
     assert log.loc[log.graph.str.startswith("paper:38.5"), "key"].nunique() >= 3
 
@@ -134,8 +135,9 @@ def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tm
     )
     refused = call(paper_grid, *words)
     assert refused.code == 2 and "no cifar10 data" in refused.err and not list(tmp_path.glob("experiments/*"))
-    for run in study_named("final_accuracy").planned_runs("mid", overrides={"dataset": "cifar10"}, seeds=[0]):
-        write_run(tmp_path, run.config, [0.7] * 8)
+    runs = study_named("final_accuracy").planned_runs("mid", overrides={"dataset": "cifar10"}, seeds=[0])
+    for config in {run.config.key: run.config for run in runs}.values():
+        write_run(tmp_path, config, [0.7] * 8)
     ended = call(paper_grid, *words)
     assert ended.code == 0 and "skipping 7 runs on cifar100" in ended.err, ended.err
     assert "runs, 7 missing" in ended.out
