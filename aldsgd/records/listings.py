@@ -126,19 +126,18 @@ def check_undamaged(root: Path | str, name: str, preset: str = "") -> None:
             raise ConfigError(_damage_message(path))
 
 
-def load_experiment(root: Path | str, name: str, partial: bool = False, *, skip: Collection[str] = ()) -> list[Listed]:
+def load_experiment(root: Path | str, name: str, *, skip: Collection[str] = ()) -> list[Listed]:
     """Return (label, seed, run) of every run of an experiment, in the order in which it was listed.
 
-    Raises ConfigError, naming the command that makes them, when a listed run is missing or incomplete; where
-    ``partial``, such runs are left out, and only a list without any complete run raises. Also raises if the runs
-    were trained on different copies of their data. Runs whose keys are in ``skip`` are treated as not listed.
+    Raises ConfigError, naming the command that makes them, when a listed run is missing or incomplete. Also raises
+    if the runs were trained on different copies of their data. Runs whose keys are in ``skip`` are treated as not listed.
     """
     listing = read_experiment(root, name)
     entries = [entry for entry in listing["runs"] if entry["key"] not in skip]
     runs = RunStore(root).found({entry["key"] for entry in entries})
     complete = [(entry["label"], entry["seed"], runs[entry["key"]]) for entry in entries if entry["key"] in runs]
     check_same_data((run for *_, run in complete), "remove those of one copy, and train them again")
-    if len(complete) == len(entries) or (partial and complete):
+    if len(complete) == len(entries):
         return complete
     first = next(entry for entry in entries if entry["key"] not in runs)
     command = f"make them with {call_for_list(listing['experiment'], listing['preset'], results=root)}"

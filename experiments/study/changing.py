@@ -46,7 +46,7 @@ def _check_is_shared(name: str, configs: Sequence[RunConfig]) -> None:
         values = {(options_of(config) | vars(config) | dict(config.options)).get(compared) for config in configs}
         if len(values - {None, 0 if name in COEFFICIENTS else None}) > 1:
             raise ConfigError(
-                f"this experiment compares values of {flag_of(compared)}, so its {flag_of(name)} cannot be changed; "
+                f"this experiment compares values of {flag_of(compared)}, so it takes no {flag_of(name)}; "
                 "use final_accuracy instead"
             )
 
@@ -88,12 +88,12 @@ def select_methods(trials: Sequence[Trial], names: Sequence[str], options: Mappi
 
     added, kept = [], [trial for trial in trials if method_name(trial.config) in names]
     for name in (name for name in names if name not in declared):
-        if not any(trial.baseline for trial in trials):
-            raise ConfigError(f"this table names no baseline for {name}; use experiments.run --methods")
         if name not in PAPER_METHODS and is_variant(RunConfig(method=name)):
             originals = originals_for(trials, options.get("core"))
             added += [as_variant(original, name, options) for original in originals]
             kept += originals
+        elif len(references) > 1 and not any(trial.baseline for trial in trials):  # its rows would share one label
+            raise ConfigError(f"this table has no blocks to add {name} to; use experiments.run --methods")
         else:
             added += add_method(name, list(references.values()), options)
     baselines = {(trial.group, trial.baseline) for trial in (*kept, *added)}

@@ -12,6 +12,7 @@ import paper_tables
 from aldsgd.records.listings import (
     PRESETS,
     check_experiment,
+    listed_runs,
     lists,
     load_experiment,
     names,
@@ -101,10 +102,10 @@ def test_some_of_the_runs_of_an_experiment(tmp_path):
     record(RunStore(tmp_path))
     entries = [("D-PSGD", 0, CONFIG), ("MATCHA", 3, CONFIG | {"method": "matcha"})]
     write_experiment(tmp_path, "quickstart", "cpu", entries)
-    assert [label for label, _, _ in load_experiment(tmp_path, "quickstart", partial=True)] == ["D-PSGD"]
+    assert [entry["label"] for entry, _ in listed_runs(tmp_path, "quickstart", "cpu")] == ["D-PSGD"]
     write_experiment(tmp_path, "quickstart", "cpu", entries[1:])
     with pytest.raises(ConfigError, match="1 of 1 runs"):
-        load_experiment(tmp_path, "quickstart", partial=True)
+        load_experiment(tmp_path, "quickstart")
 
 
 @pytest.mark.parametrize("first", [0, 1])

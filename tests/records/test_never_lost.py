@@ -21,7 +21,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from aldsgd.records import sharing
 from aldsgd.records.archive import write_archive
 from aldsgd.records.keys import key, without_folders
-from aldsgd.records.listings import load_experiment, names, write_experiment
+from aldsgd.records.listings import load_experiment, names, read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.atomic import replace_file
 from aldsgd.support.errors import ConfigError
@@ -52,7 +52,9 @@ def train(root, seed, name="first", **changes):
 
 
 def table(root, name="first"):
-    return {(label, seed) for label, seed, _ in load_experiment(root, name, partial=True)}
+    entries = read_experiment(root, name)["runs"]
+    runs = RunStore(root).found({entry["key"] for entry in entries})
+    return {(entry["label"], entry["seed"]) for entry in entries if entry["key"] in runs}
 
 
 def seeds(root):
