@@ -130,7 +130,7 @@ def load_experiment(root: Path | str, name: str, *, skip: Collection[str] = ()) 
     """Return (label, seed, run) of every run of an experiment, in the order in which it was listed.
 
     Raises ConfigError, naming the command that makes them, when a listed run is missing or incomplete. Also raises
-    if the runs were trained on different copies of their data. Runs whose keys are in ``skip`` are treated as not listed.
+    if the runs were trained on different copies of their data. The keys in ``skip`` are treated as not listed.
     """
     listing = read_experiment(root, name)
     entries = [entry for entry in listing["runs"] if entry["key"] not in skip]

@@ -41,7 +41,9 @@ NO_UNEDITED_RUNS = (
 
 def _comparisons(points: Sequence[Plan], defaults: Sequence[Plan], swept: Sequence[str], folder: str) -> list[Sweep]:
     """Return the comparison with each default, and that with the unedited code. There, a sweep has its default."""
-    sweeps = [make_sweep(default, points, swept) for default in defaults or [None] * bool(swept)]
+    sweeps = [make_sweep(default, points, swept) for default in defaults]
+    if swept and not defaults:
+        sweeps = [make_sweep(None, points, swept)]
     of_code = against_earlier_version((defaults if swept and defaults else points)[0], folder)
     return [*sweeps, *([of_code] if of_code else [])]
 
@@ -62,7 +64,7 @@ def changed_experiment(request: Request) -> ChangedExperiment:
     notes = [describe(changes.typed), note_on_edits]
     if epochs := request.execution.extend:
         notes.insert(1, f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate.")
-        shorter = replace(request, execution=replace(request.execution, extend=None))
+        shorter = replace(request, execution=replace(request.execution, extend=0))
         sweeps += [] if changes.swept else [make_sweep(shorter.plan(), points, reference="shorter run")]
 
     arguments = [*changes.flags(without_folders=True), *request.other_flags()]

@@ -56,6 +56,8 @@ def file_stem(name: str, preset: str, changes: str = "", seeds: Sequence[int] = 
 @reporting()
 def show(study: Study, log: pd.DataFrame, destination: Destination, name: str) -> None:
     """Print the table of a log that has runs, and leave its files to ``write_pending``. ``name`` is their stem."""
+    if study.full_log and (count := log.loc[log["borrowed"], "key"].nunique()):  # other tables mark these rows
+        log = log.assign(change_note=f"{log['change_note'].iloc[0]} It uses {count} of the project's runs.".strip())
     table = study.table(log)
     subject, setting, notes = (
         table.caption.partition(describe_setting(log)) if table.concise else (table.caption, "", "")

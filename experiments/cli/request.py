@@ -112,7 +112,10 @@ class Request:
         from experiments.running.extending import extended
         from experiments.running.versions.present import present
 
-        configs, only_shows = [extended(config, extend) for config in configs], self.options.show or self.options.list
+        configs, only_shows = (
+            [extended(config, extend or None) for config in configs],
+            self.options.show or self.options.list,
+        )
         configs = present(configs, self.own_folder, self.execution, only_shows=only_shows, with_edits=self.with_edits)
         return [(replace(trial, config=config), seeds) for (trial, seeds), config in zip(plan, configs, strict=True)]
 
@@ -189,7 +192,7 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     shown = with_extended(study)[-1] if options.details and not options.results else study
     folder = options.results or default_folder([shown])
-    how = replace(execution(options, folder), extend=None)
+    how = replace(execution(options, folder), extend=0)
     request = Request(shown, options, "cpu", how, Action.SHOW, options.seeds, changes, with_edits=False)
     if (preset := shown.default_preset(folder, **request.selection())) not in shown.seeds:
         return None

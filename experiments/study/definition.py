@@ -141,7 +141,8 @@ class Study:
 
         def make() -> pd.DataFrame:
             extra = self.extra_seeds(folders[0], preset) if has_all_seeds else []
-            optional = self.plan(preset, **selection | {"seeds": extra}) if extra else []
+            of_extra_seeds: dict[str, Any] = selection | {"seeds": extra}
+            optional = self.plan(preset, **of_extra_seeds) if extra else []
             rows = [*plan, *((trial, ()) for trial, _ in optional)]
             apart = keys_apart(folders) if has_all_seeds and preset == "paper" else ()
             seeds = [*extra, *further_seeds]

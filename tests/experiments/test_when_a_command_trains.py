@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from aldsgd.records.store import RunStore
-from experiments import convergence, main_result
+from experiments import convergence, main_result, quickstart
 from experiments.cli import output
 from experiments.cli.request import read_request
 from experiments.cli.study_command import make_parser
@@ -131,6 +131,15 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     log = request.log()
     assert log.borrowed.equals(log.algorithm != "aldsgd") and log.borrowed.any()
     assert "The project's recorded runs are used for" in ended.out and "(project's runs)" in ended.out
+
+
+def test_a_side_study_adds_a_seed_to_the_recorded_ones_and_says_so():
+    for run in quickstart.STUDY.planned_runs("cpu", seeds=[77]):
+        write_run(Path("my_results"), run.config, [0.5] * 8)
+    ended = run_study(quickstart, "--preset", "cpu", "--seeds", 0, 77, "--show")
+    assert "It uses 8 of the project's runs" in " ".join(ended.out.split()) and "Not recorded" not in ended.out, (
+        ended.err
+    )
 
 
 def test_neither_a_table_nor_its_extended_study_retrains_a_recorded_run():
