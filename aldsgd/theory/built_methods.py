@@ -52,7 +52,7 @@ def build_method(
         seed=0,
         steps_per_epoch=STEPS_PER_EPOCH,
         epochs=math.ceil(steps / STEPS_PER_EPOCH),
-        graph=schedule,
+        graph=schedule,  # type: ignore[arg-type]
         loaded=graphs,
         graph_order=rotation,
         disconnected=True,

@@ -224,7 +224,7 @@ def latest(folder: Path) -> pd.DataFrame:
     if len(similar) == 1:
         own = conditions[[label_of(runs[0]) == label_of(newest) for runs in current["runs"]]]
         changes = own.map(lambda each: varying_fields([each, wanted]))
-        varied = next((names for names in changes[::-1] if names in ({"epochs"}, {"lr"}, {"model_source"})), set())
+        varied = next((each for each in changes[::-1] if each in ({"epochs"}, {"lr"}, {"model_source"})), set[str]())
         similar = changes.index[changes.map(varied.issuperset)]
     if left_out := len(rows) - len(similar):
         warnings.warn(
