@@ -14,7 +14,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-import aldsgd
+from aldsgd.support.errors import ConfigError, package
 
 #: Methods are compared within a block, and a run is one seed of a method.
 BLOCK = ["dataset", "model", "graph", "comparison"]
@@ -51,11 +51,11 @@ def read_log(path: str | Path, needed: Collection[str] = COLUMNS) -> pd.DataFram
         cells = pd.read_csv(path, dtype=str, keep_default_na=False, encoding="utf-8-sig")
         return _complete_runs(_parse(cells, needed), path)
     except OSError as error:
-        raise aldsgd.ConfigError(f"{path} cannot be read ({error.strerror})") from None
+        raise ConfigError(f"{path} cannot be read ({error.strerror})") from None
     except (ValueError, csv.Error) as error:
         cause = "it is not saved as CSV in UTF-8" if isinstance(error, UnicodeError) else " ".join(str(error).split())
         advice = "restore the original, or let the experiment's script write it again"
-        raise aldsgd.ConfigError(f"{path} is not a complete log: {cause}; {advice}") from None
+        raise ConfigError(f"{path} is not a complete log: {cause}; {advice}") from None
 
 
 def _parse(cells: pd.DataFrame, needed: Collection[str]) -> pd.DataFrame:
@@ -236,14 +236,13 @@ def first_at_target(points: pd.DataFrame, target: float | pd.Series, stays: bool
 
 def t_interval(values: Sequence[float] | pd.Series | np.ndarray) -> tuple[float, float]:
     """Return the mean of n values, and the half-width t(0.975, n - 1) s / sqrt(n) of its 95 % Student-t interval."""
-    from scipy.special import stdtrit  # a machine that only trains needs no SciPy
-
     sample = np.asarray(values, dtype=float)
     n = len(sample)
     if n < 2 or not np.isfinite(sample).all():
         return float(sample.sum()) if n else math.nan, math.nan
     deviation = sample.std(ddof=1) if np.ptp(sample) else 0.0  # equal values have none, however their mean is rounded
-    return float(sample.mean()), float(stdtrit(n - 1, 0.975) * deviation / math.sqrt(n))
+    quantile = package("scipy.special", "an interval over seeds").stdtrit(n - 1, 0.975)
+    return float(sample.mean()), float(quantile * deviation / math.sqrt(n))
 
 
 def over_seeds(runs: pd.DataFrame, column: str, by: Sequence[str] = METHOD) -> pd.DataFrame:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from aldsgd.support.errors import ConfigError, package
+from aldsgd.support.errors import ConfigError
 
 MIN_PAIRS = 5
 #: Below which a corrected p tells a difference from chance.
@@ -37,19 +37,13 @@ class Interval:
 
 
 def mean_interval(values: Iterable[float]) -> Interval:
-    """Return the interval of ``aldsgd.logs.t_interval``, without the pandas that a training command must not need.
+    """Return the ``aldsgd.logs.t_interval`` of some values. Raises ValueError for none."""
+    from aldsgd.logs import t_interval  # it loads pandas, which printing a table does not need
 
-    A value that is not finite makes the mean so too: a diverged run is never left out. Raises ValueError for no value.
-    """
     sample = np.asarray(values, dtype=np.float64)
     if sample.ndim != 1 or sample.size == 0:
         raise ValueError("an interval needs a list of at least one value")
-    n = sample.size
-    if n == 1 or not np.isfinite(sample).all():
-        return Interval(float(sample.sum()), math.nan, n)
-    deviation = sample.std(ddof=1) if np.ptp(sample) else 0.0  # the mean of equal values may be rounded
-    quantile = package("scipy.special", "an interval over seeds").stdtrit(n - 1, 0.975)
-    return Interval(float(sample.mean()), float(quantile * deviation / math.sqrt(n)), n)
+    return Interval(*t_interval(sample), sample.size)
 
 
 def paired_interval(a: Sequence[float], b: Sequence[float]) -> Interval:
