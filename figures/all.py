@@ -62,10 +62,11 @@ def selected(results: Path, request: str) -> list[Draw]:
             raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
         return [import_module(module).draw for module in modules]
     study = study_named(name)
-    if not study.load(results, preset or None).empty:
+    listed = lists(results, study.output)
+    if (preset in listed if preset else listed) or not study.load(results, preset or None).empty:
         presets = [preset] if preset else [each.partition(".")[2] for each in study.shown_presets(results).values()]
         return [partial(draw_study, study, preset=each) for each in presets]
-    if presets := [each for each in {**study.seeds, **lists(results, study.output)} if len(study.load(results, each))]:
+    if presets := [each for each in {**study.seeds, **listed} if len(study.load(results, each))]:
         raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")
     known = dict.fromkeys([*_computed(results), *(study.name for study, _ in folder_logs(results).values())])
     raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(known)}")
