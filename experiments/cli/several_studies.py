@@ -62,7 +62,11 @@ def plan_studies(studies: Sequence[Study], options: Namespace, how: Execution) -
 
 def labelled(requests: Sequence[Request]) -> list[Planned]:
     """Return every run once, with the name of the first study that needs it before its label."""
-    runs = [(f"{each.study.output}: {label}", seed, config) for each in requests for label, seed, config in each.runs]
+    runs = [
+        (f"{each.study.output}: {label}", seed, config)
+        for each in requests
+        for label, seed, config in each.labelled_runs
+    ]
     for _, _, config in runs:
         config.hold()
     return distinct(runs)
