@@ -69,7 +69,8 @@ class Request:
     def extended(self) -> list["Request"]:
         """The same request for the extended study, if that is due too."""
         # The pre-registered rules of preset long are in the table of the extended study.
-        if not (self.options.details or self.preset == "long") or self.changes or self.execution.extend:
+        has_rules = self.preset == "long" and not (self.changes or self.execution.extend)
+        if not (self.options.details or has_rules):
             return []
         return [replace(self, study=study) for study in with_extended(self.study)[1:] if self.preset in study.seeds]
 
@@ -215,16 +216,13 @@ def _was_interrupted(request: Request) -> bool:
     )
 
 
-def check_options(study: Study, options: Namespace, changes: Changes) -> None:
+def check_options(study: Study, options: Namespace) -> None:
     """Raise ConfigError for options that are invalid or do not fit together."""
     execution(options)  # also removes repeated seeds
     if options.out == "":
         raise ConfigError("--out is empty; name a folder, or leave it out")
     if options.show and options.results and not user_path(options.results).is_dir():
         raise ConfigError(f"{no_such_folder(options.results)}; name another, or leave out --show to train")
-    if options.details and (changes or options.extend):
-        changed = changes.flags()[0] if changes else "--extend"
-        raise ConfigError(f"--details is for the extended study, whose settings are fixed; omit {changed}")
     if options.details and options.preset and options.preset not in with_extended(study)[-1].seeds:
         raise ConfigError(
             f"--details is for the extended study, which has no preset {options.preset}; use --preset cpu"
@@ -234,7 +232,7 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
 def read_request(study: Study, options: Namespace) -> Request:
     """Return what the options ask of a study's script."""
     changes = read_changes(options)
-    check_options(study, options, changes)
+    check_options(study, options)
     presets = (with_extended(study)[-1] if options.details else study).seeds
     usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
     names_data = bool(options.data or options.download)

@@ -102,9 +102,11 @@ def train_studies(
     folders = dict.fromkeys(folder for request in requests for folder in reversed(request.folders))
     print(*notes, f"Results in {' and '.join(folders or [str(how.results)])}:", sep="\n")
     lacking: set[str] = set()
+    selected = {config.key for config in configs}
     for request in requests:
-        lacking |= (own := {config.key for *_, config in request.missing})
-        print(f"  {request.study.output:24s} {len(request.runs) - len(own):5} of {len(request.runs)} runs")
+        lacking |= {config.key for *_, config in request.missing}
+        if own := selected & {config.key for config in request.configs}:
+            print(f"  {request.study.name:24s} {len(own - lacking):5} of {len(own)} runs")
     missing = [config for config in configs if config.key in lacking]
     if options.list or not missing:
         print(format_costs(by_seed(missing), how, measure=options.measure) + describe_space(missing, how))

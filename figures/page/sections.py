@@ -1,6 +1,7 @@
 """The sections of the page. Making one writes its figures, and its tables as LaTeX and CSV."""
 
 import re
+import shlex
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -214,10 +215,10 @@ class Writer:
         except ConfigError as error:
             print(f"left out: {experiment.name}: {error}", file=sys.stderr)
             return None
-        study = study_named(script.name) if is_study(script) else None
+        study = study_named(experiment.script) if is_study(script) else None
         folder = "results" if experiment.uses_recorded_runs else _shareable(self.results)
         arguments = _with_placeholders(experiment.arguments())
-        command = call(script.name, *arguments, *["--show"] * bool(study), results=folder)
+        command = call(experiment.script, *arguments, *["--show"] * bool(study), results=folder)
         parts = []
         for _, log in sweeps:
             name = effect_name(experiment.name, log)
@@ -226,8 +227,10 @@ class Writer:
         # A sweep's table has only the rows that it affects, so its first value gets the study's table too.
         if study and len(log := points[0]):
             figures = save_figures(study, log, self.out / experiment.name, self.width) if len(points) == 1 else []
-            command = call(script.name, *_first_values(arguments), "--show", results=folder)
-            parts.append(self._log_part(experiment.name, log, study.table(log), command, figures))
+            command = call(experiment.script, *_first_values(arguments), "--show", results=folder)
+            table, changes = study.table(log), shlex.join(_first_values(experiment.changes))
+            table = table._replace(title=", ".join(filter(None, (table.title, changes))))
+            parts.append(self._log_part(experiment.name, log, table, command, figures))
         return Section(experiment.title, parts) if parts else None
 
     def runs_section(self, logs: Mapping[str, pd.DataFrame]) -> Section:

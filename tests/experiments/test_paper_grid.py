@@ -93,6 +93,8 @@ def test_the_list_needs_no_torch_and_selects_by_dataset_and_seed(tmp_path):
     on_cifar100 = {config.key for *_, config in grid("paper", seeds=[0, 7]) if config.dataset == "cifar100"}
     count = len(keys_of(*SIX, seeds=[0, 7]) - on_cifar100)
     assert f"{count} runs, {count} missing" in done.stdout, done.stderr
+    of_script = len(keys_of("final_accuracy", seeds=[0, 7]) - on_cifar100)
+    assert re.search(rf"final_accuracy +0 of {of_script} runs", done.stdout)
     assert on_cifar100 and re.search(r"seed 0 +\d+ +[\d.]+ hours", done.stdout) and "NVIDIA H200" in done.stdout
 
 

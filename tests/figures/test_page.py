@@ -429,3 +429,13 @@ def test_an_interrupted_command_with_a_changed_setting_has_its_section(tmp_path,
     assert page.locator("section h2").all_inner_texts() == ["1. final_accuracy with --lambda-n 0.4"]
     missing, planned = map(int, re.search(r"(\d+) of (\d+) planned runs", page.inner_text("section")).groups())
     assert planned - missing == 3
+
+
+def test_a_changed_setting_also_changes_the_extended_study_and_each_table_names_it(tmp_path, open_page):
+    words = "--preset smoke --seeds 0 --details --workers 4 --results".split()
+    assert run_study(convergence, *words, tmp_path / "mine").code == 0
+    assert figures_main(["--page", "--results", str(tmp_path / "mine"), "--out", str(tmp_path / "page")]) == 0
+    page = open_page(tmp_path / "page")
+    titles = page.locator("h3[id^=table-]").all_inner_texts()
+    assert len(titles) == 2 and all(title.endswith("--workers 4") for title in titles)
+    assert ["all-reduce" in section for section in page.locator("section").all_inner_texts()] == [True, False]
