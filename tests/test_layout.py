@@ -16,11 +16,11 @@ from experiments.study.catalogue import study_named
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 #: The layers, lowest first. A module belongs to the longest name that it begins with, and may import only from its own
-#: layer and from those above it in this list. Four single files stay in lower folders.
+#: layer and from those above it in this list. Five single files stay in lower folders.
 LAYERS = [
     ["aldsgd.support"],
     ["aldsgd.tracking", "aldsgd.support.pool"],
-    ["aldsgd.logs"],
+    ["aldsgd.logs", "aldsgd.support.statistics"],
     ["aldsgd.records"],
     ["aldsgd.files"],
     ["aldsgd.plots.widths", "aldsgd.plots.sheets", "aldsgd.plots.style_files"],

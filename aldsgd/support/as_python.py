@@ -47,7 +47,8 @@ def plain(value: Any) -> Any:
         if hasattr(value, "detach"):  # numpy has neither sparse tensors nor all of torch's numbers
             value = value.detach().cpu().to_dense()
             value = value.double() if value.is_floating_point() else value
-        array = np.asarray(value)
+        if (array := np.asarray(value)).dtype.hasobject:  # whose bytes are addresses
+            return plain(array.tolist())
         array = array.astype(float).round(DIGITS) + 0.0 if array.dtype.kind == "f" else array
         return digest(f"{array.shape} {hashlib.sha256(array.tobytes()).hexdigest()}")
     value = python(value)

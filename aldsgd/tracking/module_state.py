@@ -8,20 +8,19 @@ from contextlib import contextmanager, suppress
 from copy import copy
 from functools import cache, partial
 from itertools import tee
-from types import ModuleType
 from typing import Any
 
 import numpy as np
 
 from aldsgd.tracking import source
-from aldsgd.tracking.used_variables import CONTAINERS, is_large, is_torch, is_users_function, used_by, used_in_run
+from aldsgd.tracking.used_variables import CONTAINERS, Used, is_large, is_torch, is_users_function, used_by, used_in_run
 
 #: The files of the user's code that a command has loaded. All their variables are preserved.
 watched: set[str] = set()
 
 
-def watched_modules() -> list[ModuleType]:
-    return [*source.loaded_modules(watched).values()]
+def of_watched_modules() -> Used:
+    return used_by(*source.loaded_modules(watched).values(), within=watched)
 
 
 class _Rewindable(Iterator[Any]):
@@ -45,10 +44,10 @@ _rewindable: Any = cache(_Rewindable)
 
 
 class Snapshot:
-    """The present state of all that the user's code in some objects uses."""
+    """The present state of all that some of the user's code uses."""
 
-    def __init__(self, *objects: object) -> None:
-        self.used = used_by(*objects)
+    def __init__(self, used: Used) -> None:
+        self.used = used
         self._undo: list[Callable[[], object]] = []
         for owner in self.used.owners:
             self._undo += self._keep_variables(owner)
@@ -111,13 +110,14 @@ def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
 @contextmanager
 def preserved(method: object = None) -> Iterator[None]:
     """Undo what the block does to the variables of the watched modules, and to those that a method uses."""
-    before = watched_modules()
-    snapshot = Snapshot(*before, *used_in_run(method))
+    before = source.loaded_modules(watched).values()
+    snapshots = Snapshot(of_watched_modules()), Snapshot(used_by(*used_in_run(method)))
     try:
         yield
     finally:
-        snapshot.restore()
-        for module in watched_modules():
+        for snapshot in snapshots:
+            snapshot.restore()
+        for module in source.loaded_modules(watched).values():
             if module not in before:  # first imported by the block, so only running it again gives its first state
                 file = str(module.__file__)
                 exec(compile(source.read(file), file, "exec", dont_inherit=True), vars(module))

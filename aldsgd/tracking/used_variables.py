@@ -7,7 +7,7 @@ import dis
 import math
 import sys
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from functools import cache, cached_property, partial
 from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
@@ -97,9 +97,11 @@ class Used:
         code: The functions and classes that they may call.
         owners: The modules and classes whose variables they may use, each with the names of these, or None for all.
         visited: The path and the value of each object on the way, by its id.
+        within: If given, the walk enters only the modules of these files. A package also holds unrelated ones.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, within: Collection[str] | None = None) -> None:
+        self.within = within
         self.code: list[FunctionType | type] = []
         self.owners: dict[Any, set[str] | None] = {}
         self.visited: dict[int, tuple[str, Any]] = {}
@@ -146,7 +148,7 @@ class Used:
         if type(value) in ATOMS:
             return value, {}
         if isinstance(value, ModuleType):
-            if is_users_module(value.__name__):
+            if is_users_module(value.__name__) and (self.within is None or vars(value).get("__file__") in self.within):
                 self.owners[value] = None
                 return "module", _globals_named(vars(value), sorted(variables_of(value)))
             return value.__name__, {}
@@ -209,8 +211,8 @@ def bound_to(function: FunctionType) -> dict[str, Any]:
     return found
 
 
-def used_by(*objects: object) -> Used:
-    (used := Used()).walk("", objects)
+def used_by(*objects: object, within: Collection[str] | None = None) -> Used:
+    (used := Used(within)).walk("", objects)
     return used
 
 

@@ -23,13 +23,15 @@ from aldsgd.training.settings import Settings
 
 #: What a state holds for itself, in a loop of one's own.
 ITS_OWN = {"t", "placed", "_model", "_look", "_losses"}
-GENERATORS = (np.random.Generator, np.random.RandomState, random.Random, torch.Generator)
+GENERATORS = (np.random.Generator, np.random.RandomState, random.Random)
 #: The name of each variable or attribute -> its value, and what is ``inside`` that.
 Contents = dict[str, tuple[Any, Any]]
 
 
 def inside(value: Any) -> Any:
     """What tells whether a value was changed in place."""
+    if isinstance(value, torch.Generator):  # its pickle has the address of a new tensor each time
+        return plain(value.get_state())
     if isinstance(value, GENERATORS):
         return pickle.dumps(value)
     return plain(value) if isinstance(value, list | dict | set | deque | np.ndarray) else getattr(value, "_version", 0)
@@ -97,8 +99,8 @@ class CodeWatch:
         if self.reaches and not self.reaches["method"].is_built_in:
             with module_state.preserved(self.method):
                 self.steps = rehearse(self.method, Settings(), FIRST, range(FIRST), seed=0)
-        self.code, self.watched = used_in_run(self.method), used_by(*module_state.watched_modules())
-        self.first, self.first_attributes = module_state.Snapshot(*self.code), attributes(self.method)
+        self.code, self.watched = used_in_run(self.method), module_state.of_watched_modules()
+        self.first, self.first_attributes = module_state.Snapshot(used_by(*self.code)), attributes(self.method)
         self.first_watched, self.first_used = _variables(self.watched), _variables(self.first.used)
         return self
 
@@ -114,7 +116,7 @@ class CodeWatch:
         """Return whether the first steps of a next run would differ, and whether the method ever repeats them."""
         if not self.code:
             return False, True
-        present = module_state.Snapshot(*self.code)
+        present = module_state.Snapshot(used_by(*self.code))
 
         def steps_from(snapshot: module_state.Snapshot) -> list[float]:
             snapshot.restore()

@@ -4,7 +4,9 @@ import itertools
 import sys
 
 import numpy as np
+import pandas as pd
 import pytest
+import torch
 
 from aldsgd import DPSGD, Settings, Step, Trainer, extend, load, train
 from aldsgd.graphs import ring
@@ -73,6 +75,23 @@ def test_a_file_whose_edit_was_undone_is_not_run_again(monkeypatch):
     with module_state.preserved():
         pass
     assert models.for_data is function
+
+
+@pytest.mark.parametrize(
+    "value", [torch.Generator(), {"sites": pd.DataFrame({"name": ["a", "b"], "size": [1.5, 2.5]})}]
+)
+def test_a_variable_that_stays_as_it_is_does_not_keep_a_run_from_resuming(monkeypatch, value):
+    monkeypatch.setattr(sys.modules[__name__], "STATE", value)
+    monkeypatch.setattr(module_state, "watched", {__file__})
+    assert not train(DPSGD(ring(4)), "logistic", DATA, epochs=1, lr=0.1).trainer.has_unsaved_state
+
+
+def test_the_other_modules_of_a_watched_package_are_left_alone(monkeypatch):
+    monkeypatch.setattr(sys.modules[__name__], "STATE", 0)
+    monkeypatch.setattr(module_state, "watched", {sys.modules[__package__].__file__})
+    with module_state.preserved():
+        count_in_number()
+    assert STATE == 1
 
 
 def test_a_log_of_the_method_stays_and_holds_no_rehearsal(tmp_path):
