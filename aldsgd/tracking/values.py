@@ -132,7 +132,7 @@ class Values(Used):
 
     def split_object(self, path: str, value: Any) -> Parts:
         kind = type(value)
-        if kind in (list, tuple, dict, MappingProxyType):
+        if kind in (list, tuple, dict, MappingProxyType) or is_torch(value, "Size"):
             return self._split_container(path, value)
         if kind in (set, frozenset):
             self.sizes[path] = len(value)

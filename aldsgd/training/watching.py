@@ -1,5 +1,6 @@
 """What one sees of a run while it trains: a line for each tested epoch, bars on a terminal, and TensorBoard."""
 
+import contextlib
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -98,10 +99,25 @@ def duration(seconds: float) -> str:
     return f"{minutes // 60} h {minutes % 60:02d} min" if minutes >= 60 else f"{minutes} min"
 
 
-def bar(total: int, unit: str, shown: bool, place: int = 0, initial: int = 0) -> "tqdm":
-    """A bar that fits the width; the bar of runs stands above that of the steps of one."""
-    from tqdm import tqdm
+class NoBar(contextlib.AbstractContextManager):
+    """In the place of a bar where tqdm is not installed."""
 
+    def __exit__(self, *error: object) -> None:
+        pass
+
+    def update(self) -> None:
+        pass
+
+    def set_postfix_str(self, text: str) -> None:
+        pass
+
+
+def bar(total: int, unit: str, shown: bool, place: int = 0, initial: int = 0) -> "tqdm | NoBar":
+    """A bar that fits the width; the bar of runs stands above that of the steps of one."""
+    try:
+        from tqdm import tqdm
+    except ImportError:
+        return NoBar()
     options = dict(unit=unit, disable=not shown, position=place, leave=place == 0, ncols=WIDTH)
     return tqdm(total=total, initial=initial, **options)
 
