@@ -10,14 +10,16 @@ import pandas as pd
 
 from aldsgd.plots import style
 from aldsgd.plots.widths import PAGE_WIDTH
+from aldsgd.support.installation import is_command
 from experiments.report.missing import require_log, warn_of_missing_runs
 from experiments.study.catalogue import folder_for, paper_studies, refresh_logs, study_named
 from experiments.study.definition import Study
 
 
 def _import_seaborn() -> None:
-    """Import seaborn without two optional packages that take half a second, for cumulative densities and widgets."""
-    hidden: dict[str, Any] = {name: None for name in ("scipy.stats", "ipywidgets") if name not in sys.modules}
+    """A command does without cumulative densities and widgets, whose optional packages take half a second to load."""
+    optional = ("scipy.stats", "ipywidgets") if is_command() else ()
+    hidden: dict[str, Any] = {name: None for name in optional if name not in sys.modules}
     sys.modules.update(hidden)
     try:
         import_module("seaborn")
