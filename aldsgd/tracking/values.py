@@ -254,8 +254,17 @@ def _is_default(value: object, default: object) -> bool:
     return value is default or type(value) in ATOMS and type(value) is type(default) and value == default
 
 
+class _SortKey(Values):
+    """Describes a member of a set, but no set inside it, which may lead back to that member."""
+
+    def split_object(self, path: str, value: Any) -> Parts:
+        if type(value) in (set, frozenset):
+            return (len(value), sorted(repr(each) for each in value if type(each) in ATOMS)), {}
+        return super().split_object(path, value)
+
+
 def _order(value: object) -> str:
-    return repr(value if type(value) in ATOMS else Values(value).given)
+    return repr(value if type(value) in ATOMS else _SortKey(value).given)
 
 
 def _name_of(value: Any) -> object:

@@ -12,6 +12,7 @@ from aldsgd import DPSGD, Settings, Step, Trainer, extend, load, train
 from aldsgd.graphs import ring
 from aldsgd.support.errors import ConfigError
 from aldsgd.tracking import module_state
+from aldsgd.tracking.values import Values
 from aldsgd.workers import models
 
 DATA = load("digits").subset(64, 16)
@@ -100,3 +101,17 @@ def test_a_log_of_the_method_stays_and_holds_no_rehearsal(tmp_path):
         trainer = Trainer(Logging(ring(4)), models.for_data("logistic", DATA), DATA, Settings(epochs=1, batch=4))
         trainer.run(checkpoints=tmp_path)
     assert LOG == [0, 1, 0, 1] * 2
+
+
+def test_the_members_of_a_set_may_refer_to_it():
+    class Member:
+        def __init__(self, number, others):
+            self.number, self.others = number, others
+
+    def described(*numbers):
+        members = set()
+        members.update(Member(number, members) for number in numbers)
+        return Values(members)
+
+    assert not described(1, 2, 3).unknown
+    assert described(1, 2, 3).given == described(3, 2, 1).given != described(1, 2, 4).given
