@@ -106,7 +106,7 @@ def train_studies(
     for request in requests:
         lacking |= {config.key for *_, config in request.missing}
         if own := selected & {config.key for config in request.configs}:
-            print(f"  {request.study.name:24s} {len(own - lacking):5} of {len(own)} runs")
+            print(f"  {request.study.output:24s} {len(own - lacking):5} of {len(own)} runs")
     missing = [config for config in configs if config.key in lacking]
     if options.list or not missing:
         print(format_costs(by_seed(missing), how, measure=options.measure) + describe_space(missing, how))

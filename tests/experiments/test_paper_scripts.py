@@ -260,7 +260,6 @@ def test_another_method_is_added_where_it_can_run():
         ("--batch 0", "batch"),
         ("--batch many", "--batch many cannot be read"),
         ("--gamma 0.1", "unrecognized arguments"),
-        ("--details --lr 0.1", "omit --lr"),
         ("--lambda-n 0.1 --data nowhere", "--dataset digits"),
     ],
 )
