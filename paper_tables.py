@@ -103,7 +103,8 @@ def table(name: str, root: Path | str = "results") -> Table:
         return resolve_name(f"experiments.{TABLES[name]}")(folder)
     study, _, preset = name.partition(".")
     if not (find(study) or study_named(study).seeds or study in listed):
-        known = dict.fromkeys((*(each.name for each in paper_studies()), *TABLES, *listed))
+        six = paper_studies()
+        known = dict.fromkeys((*(each.name for each in six), *TABLES, *listed, *(each.output for each in six)))
         raise ConfigError(f"unknown table '{name}'; choose one of: {', '.join(known)}")
     return study_named(study).table(require_log(study, folder, preset or None))
 
